@@ -50,7 +50,7 @@ pub fn compose(bytes: &[u8]) {
     if project.is_usable() {
         skep_stack::config::config(&project);
         for service in convert(&project, "s").0.services {
-            let again = compare_services(&service.spec, &service.spec, &Default::default());
+            let again = compare_services(service.spec(), service.spec(), &Default::default());
             assert_eq!(again, Difference::default());
         }
     }

@@ -9,11 +9,13 @@ mod booting;
 pub(crate) mod bundle;
 pub(crate) mod candidates;
 mod concurrent_runs;
-mod connections;
+pub(crate) mod connections;
 pub(crate) mod end;
+pub(crate) mod execute;
 pub(crate) mod exit;
 pub(crate) mod failure;
 mod first_login;
+mod fleet;
 pub(crate) mod floating;
 pub(crate) mod fresh_boards;
 pub(crate) mod gate;
@@ -27,7 +29,6 @@ pub(crate) mod log;
 pub(crate) mod manager;
 pub(crate) mod managers;
 pub(crate) mod members;
-mod observation;
 pub(crate) mod options;
 mod outdated;
 pub(crate) mod plugins;
@@ -64,16 +65,17 @@ use skep_base::words::typed_word;
 use skep_event::{Command, Event, Sink};
 use skep_exec::apply::{Journal, LOG, Sessions, Stop, state_dir};
 use skep_exec::download::{Downloads, Mode};
-use skep_exec::fleet::{self, HostSession, Missed};
+use skep_exec::fleet::{HostSession, Missed, Options, this_computer};
 use skep_inventory::Surroundings;
 use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::revisions::FileState;
-use skep_plan::cluster::{Choices, Host, View};
+use skep_plan::cluster::{Choices, ClusterView, Host};
 use skep_plan::plan::undo::PastRun;
 use skep_ssh::Identities;
+use skep_stack::plan::StackPlan;
 use skep_view::report;
 
-pub(crate) use observation::{Observation, Unobserved};
+pub(crate) use fleet::{Fleet, Unobserved};
 
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
@@ -215,9 +217,10 @@ impl<'a> Run<'a> {
             stop,
             begun: Instant::now(),
             downloads,
-            identities: Arc::new(Identities::from_env().with_penalties_in(
-                fleet::this_computer::folder("XDG_CACHE_HOME", ".cache").join("penalties"),
-            )),
+            identities: Arc::new(
+                Identities::from_env()
+                    .with_penalties_in(this_computer::folder("XDG_CACHE_HOME", ".cache").join("penalties")),
+            ),
             undoes: None,
             file: history::file_state(&common.inventory),
             edit: None,
@@ -235,16 +238,16 @@ impl<'a> Run<'a> {
     ///
     /// # Errors
     /// Fails if skep cannot try any host, or if the user asks to stop.
-    pub(crate) async fn observe(&self, lock: bool) -> Result<Observation, Failure> {
+    pub(crate) async fn observe(&self, lock: bool) -> Result<Fleet, Failure> {
         tokio::select! {
-            observation = self.look(lock) => observation,
+            fleet = self.look(lock) => fleet,
             () = self.stop.asked() => Err(Failure::failed("stopped before anything was changed")),
         }
     }
 
     /// How hosts are connected to.
-    pub(crate) fn fleet_options(&self) -> fleet::Options {
-        fleet::Options {
+    pub(crate) fn fleet_options(&self) -> Options {
+        Options {
             forks: usize::from(self.common.forks),
             connect_timeout: self.common.connect_timeout,
             retry_for: self.common.wait.unwrap_or_default(),
@@ -333,18 +336,28 @@ impl<'a> Run<'a> {
     }
 
     /// Everything the plan is made from.
-    pub(crate) fn view<'v>(&'v self, observation: &'v Observation) -> View<'v> {
-        View {
+    /// Shows the plan of a stack.
+    pub(crate) fn show_stack(&self, plan: &StackPlan) {
+        (self.sink)(Event::StackPlanned { plan: plan.clone() });
+    }
+
+    /// Prints a failure above the live lines.
+    pub(crate) fn print_failure(&self, failure: &Failure) {
+        self.reporter.pause(|| failure.print(&self.common.printer()));
+    }
+
+    pub(crate) fn view<'v>(&'v self, fleet: &'v Fleet) -> ClusterView<'v> {
+        ClusterView {
             membership: Default::default(),
             inventory: self.inventory,
-            hosts: &observation.hosts,
-            fresh: &observation.fresh,
-            owed: &observation.owed,
-            missed_members: &observation.missed_members,
-            obstacles: &observation.obstacles,
-            password_logins: &observation.password_logins,
+            hosts: &fleet.hosts,
+            fresh: &fleet.fresh,
+            owed: &fleet.owed,
+            missed_members: &fleet.missed_members,
+            obstacles: &fleet.obstacles,
+            password_logins: &fleet.password_logins,
             choices: self.choices.clone(),
-            history: &observation.history,
+            history: &fleet.history,
             run: &self.id,
         }
     }

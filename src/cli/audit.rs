@@ -13,7 +13,7 @@ use skep_audit::{AuditedNode, CheckInput, Report};
 use skep_exec::apply::Accounts;
 use skep_inventory::model::Node;
 use skep_plan::cluster::health::Health;
-use skep_plan::cluster::{Choices, Severity, View};
+use skep_plan::cluster::{Choices, ClusterView, Severity};
 
 use super::complete;
 use crate::run::probes;
@@ -64,31 +64,27 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     let files = files::AuditFiles::of(command, &inventory.name)?;
     let choices = choices(common, &Default::default());
     let run = Run::auditing(common, &inventory, choices)?;
-    let observation = run.observe(false).await?;
-    let view = run.view(&observation);
-    let unreachable = &observation.unreachable;
+    let fleet = run.observe(false).await?;
+    let view = run.view(&fleet);
+    let unreachable = &fleet.unreachable;
     let reach = async {
         match command.no_ports {
             true => None,
-            false => Some(probes::reach::drive(&view, &observation.sessions).await),
+            false => Some(probes::reach::drive(&view, &fleet.sessions).await),
         }
     };
-    let (reach, services) = tokio::join!(reach, probes::services::read(&view, &observation.sessions));
+    let (reach, services) = tokio::join!(reach, probes::services::read(&view, &fleet.sessions));
     let services = services.as_ref();
-    let plan = Some(&skep_plan::plan::make(&View { choices: Choices::default(), ..view.clone() }));
+    let plan = Some(&skep_plan::plan::make(&ClusterView { choices: Choices::default(), ..view.clone() }));
     let case = CheckInput { view: &view, plan, unreachable, reach: reach.as_ref(), deep: None, services };
     let deep = match command.deep {
-        true => Some(probes::shares::drive(&case, &observation.sessions, run.id()).await),
+        true => Some(probes::shares::drive(&case, &fleet.sessions, run.id()).await),
         false => None,
     };
     let case = CheckInput { deep: deep.as_ref(), ..case };
     let report = Report::new(inventory.name.clone(), nodes(&view), skep_audit::examine(&case));
-    let report = Report {
-        unreachable: unreachable.clone(),
-        obstacles: observation.obstacles.clone(),
-        reach,
-        ..report
-    };
+    let report =
+        Report { unreachable: unreachable.clone(), obstacles: fleet.obstacles.clone(), reach, ..report };
     let kept = files.tell(&run.reporter, run.id(), &report);
     let code = match () {
         () if report.worst() == Severity::Error => exit::FINDINGS,
@@ -103,7 +99,7 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     })
 }
 
-fn nodes(view: &View<'_>) -> Vec<AuditedNode> {
+fn nodes(view: &ClusterView<'_>) -> Vec<AuditedNode> {
     let leader = Health::of(view).leader.and_then(|leader| leader.name);
     let audited = |node: &Node| {
         let mut audited = AuditedNode::new(node.name.clone(), node.role);

@@ -71,12 +71,12 @@ async fn space(common: &Common, command: Command) -> Result<u8, Failure> {
     let (inventory, printer) = (load_without_files(common)?, common.printer());
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), command.clone())?;
     let (flow, _, swarm) = Workflow::on_swarm(run).await?;
-    let (nodes, mut code) = answers(&printer, space::list(&flow, &swarm).await);
+    let (nodes, mut code) = answers(&printer, space::list(flow.connections(), &swarm).await);
     match command {
         Command::ImagePrune => code = code.max(prune(&flow, &nodes).await),
         _ => list(&printer, &nodes),
     }
-    flow.leave().await;
+    flow.connections().leave().await;
     Ok(code)
 }
 
@@ -102,7 +102,7 @@ async fn prune(flow: &Workflow<'_>, nodes: &Nodes) -> u8 {
     if !flow.confirm("Remove these images?") {
         return exit::FAILED;
     }
-    let (removals, mut code) = answers(&printer, space::prune(flow, nodes).await);
+    let (removals, mut code) = answers(&printer, space::prune(flow.connections(), nodes).await);
     for (node, removal) in removals {
         let gain = |(before, after): (u64, u64)| {
             format!(", which freed {}; {} free", size(after.saturating_sub(before)), size(after))

@@ -7,6 +7,7 @@ use skep_event::Command;
 use skep_plan::plan;
 
 use crate::run::failure::Failure;
+use crate::run::gate;
 use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
 use crate::run::serve_setup;
@@ -36,19 +37,37 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     stack::served::refuse_old_checkout(&mut flow).await;
     fresh_boards::offer(&mut flow, &changed).await;
     let mut plan = plan::make(&flow.view());
-    crate::run::floating::check(&flow, &stacks, &mut plan).await;
-    let plan = flow.check(plan).await;
-    flow.show(&plan);
-    let plugins = plugins::plan(&flow).await.inspect(|plugins| flow.show(plugins));
-    let pending = stacks.plan(&flow).await? || !plan.is_empty() || plugins.is_some();
-    let ties = volume::plan_for_others(&flow).await.inspect(|ties| flow.show(ties));
-    let pending = pending || ties.is_some_and(|ties| !ties.is_empty());
-    let pending = serve_setup::plan(&flow).await.inspect(|serve| flow.show(serve)).is_some() || pending;
-    flow.code = Some(match () {
-        () if !plan.refusals.is_empty() || flow.code == Some(exit::REFUSED) => exit::REFUSED,
-        () if !flow.observation.unreachable.is_empty() => exit::UNREACHABLE,
-        () if arguments.exit_code && pending => exit::PENDING,
-        () => exit::OK,
-    });
+    crate::run::floating::check(flow.connections(), &stacks, &mut plan).await;
+    let mut pending = show(&mut flow, plan).await;
+    if let Some(plugins) = plugins::plan(flow.connections()).await {
+        show(&mut flow, plugins).await;
+        pending = true;
+    }
+    pending |= stacks.plan(flow.connections()).await?;
+    if let Some(pins) = volume::plan_for_others(flow.connections()).await {
+        pending |= show(&mut flow, pins).await;
+    }
+    if let Some(serve) = serve_setup::plan(flow.connections()).await {
+        flow.show(&serve);
+        pending = true;
+    }
+    flow.code = Some(exit_code(&flow, arguments.exit_code && pending));
     Ok(flow.finish())
+}
+
+/// Shows a plan as the gate leaves it. Returns whether it has steps.
+async fn show(flow: &mut Workflow<'_>, plan: plan::Plan) -> bool {
+    let decision = gate::for_hosts(flow.connections(), plan).await;
+    flow.show(decision.plan());
+    !decision.plan().is_empty()
+}
+
+fn exit_code(flow: &Workflow<'_>, reports_pending: bool) -> u8 {
+    if flow.code == Some(exit::REFUSED) {
+        return exit::REFUSED;
+    }
+    if !flow.fleet.unreachable.is_empty() {
+        return exit::UNREACHABLE;
+    }
+    if reports_pending { exit::PENDING } else { exit::OK }
 }

@@ -231,9 +231,7 @@ async fn apply_again(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> 
             let keys = names.iter().filter_map(|name| name.strip_prefix(&format!("{stack}_")));
             let is_own = |key: &&str| {
                 let service = observed.service(&format!("{stack}_{key}"));
-                service.is_none_or(|service| {
-                    crate::serve::stack_and_key(skep_docker::Service(service)).0 == stack
-                })
+                service.is_none_or(|service| crate::serve::stack_and_key(service).0 == stack)
             };
             sums.extend(keys.filter(is_own).map(|key| (key.to_owned(), String::new())));
         }
@@ -263,7 +261,7 @@ async fn diff(common: &Common, sessions: &Sessions, exit_code: bool) -> Result<u
 async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
     let (session, manager, observed) = manager::connect(run).await?;
     let names_one = |pattern: &str| {
-        let running = observed.services.iter().map(skep_docker::Service).map(crate::serve::stack_and_key);
+        let running = observed.services.iter().map(crate::serve::stack_and_key);
         let wanted = run.inventory.stacks.iter().map(|stack| (stack.name.as_str(), ""));
         running.chain(wanted).any(|(stack, key)| skep_inventory::serve::names_service(pattern, stack, key))
     };

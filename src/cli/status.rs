@@ -42,7 +42,7 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
             true => browser::show(&mut watched, command.port.unwrap_or(0)).await?,
             false => terminal::watch(&mut watched).await?,
         }
-        run.leave(&watched.observation.sessions).await;
+        run.leave(&watched.fleet.sessions).await;
         return Ok(exit::OK);
     }
     let notifier = if command.notify { Some(messages::notifier(&inventory).await?) } else { None };
@@ -59,7 +59,7 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     };
     let have_arrived = deliveries.is_empty()
         || run.reporter.pause(|| messages::print(&deliveries, &common.printer())) == Some(true);
-    let (unreachable, accounts) = (&watched.observation.unreachable, &Accounts::new());
+    let (unreachable, accounts) = (&watched.fleet.unreachable, &Accounts::new());
     let code = match unreachable.is_empty() {
         true => exit::of(judged.status.findings.is_empty() && have_arrived),
         false => exit::UNREACHABLE,

@@ -6,13 +6,13 @@ use clap::Subcommand;
 use clap_complete::ArgValueCandidates;
 use skep_event::Command;
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::View;
+use skep_plan::cluster::ClusterView;
 use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::secrets::{new_root, new_tokens};
 
 use super::limit::Scope;
+use crate::run::execute::one_plan;
 use crate::run::failure::Failure;
-use crate::run::gate::one_plan;
 use crate::run::inputs::load_without_files;
 use crate::run::options::{Common, node_name};
 use crate::run::swarm_keys::{self, Lock};
@@ -101,7 +101,7 @@ impl Swarm {
 }
 
 pub(super) async fn run(common: &Common, command: Swarm) -> Result<u8, Failure> {
-    let rotate = async |command, plan: fn(&View<'_>) -> Plan| {
+    let rotate = async |command, plan: fn(&ClusterView<'_>) -> Plan| {
         one_plan(common, &load_without_files(common)?, command, &[], plan).await
     };
     match command {

@@ -17,17 +17,20 @@ use skep_engine::Engine;
 use skep_event::Command;
 use skep_exec::apply::backup_notes as notes;
 use skep_exec::apply::{self, ARCHIVE, NODE_KEY};
-use skep_gate::Checked;
+use skep_gate::Allowed;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::backup::{Manifest, VERSION};
-use skep_plan::cluster::{BACKUP_LABEL, Choices, Finding, View, restoring};
+use skep_plan::cluster::{BACKUP_LABEL, Choices, ClusterView, Finding, restoring};
 use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::{SwarmAction, rescue};
 
 use crate::run::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, decrypt, keys, open};
+use crate::run::connections::Connections;
+use crate::run::execute;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, known_nodes, load_without_files};
 use crate::run::options::Common;
+use crate::run::settle;
 use crate::run::volume::swarm_file;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{exit, swarm_keys, up};
@@ -52,7 +55,7 @@ pub(crate) async fn save(
     let lookalike = output::check(&path)?;
     let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmBackup, &[]).await?;
-    let plan = |view: &View<'_>| {
+    let plan = |view: &ClusterView<'_>| {
         let mut plan = rescue::backup(view);
         if let Some(earlier) = &lookalike {
             plan.warn([Finding::warning(format!(
@@ -63,15 +66,15 @@ pub(crate) async fn save(
         }
         plan
     };
-    let Some(plan) = flow.propose(DO_THIS, plan).await else { return Ok(flow.end().await) };
+    let Some(plan) = execute::propose(&mut flow, DO_THIS, plan).await else { return Ok(flow.end().await) };
     let mut fetched = None;
     if let Some((node, _)) = plan.swarm_actions().find(|(_, it)| matches!(it, SwarmAction::SaveState { .. }))
     {
-        flow.execute(&plan).await;
+        execute::steps(&mut flow, &plan).await;
         if flow.is_well() {
-            fetched = Some(fetch(&flow, node).await);
+            fetched = Some(fetch(flow.connections(), node).await);
         }
-        apply::remove_state_copies(&flow.observation.sessions[node]).await;
+        apply::remove_state_copies(&flow.fleet.sessions[node]).await;
     }
     let written = match fetched {
         Some(Ok(backup)) => write(&mut flow, backup, readers, &path).await.map(Some),
@@ -102,7 +105,7 @@ async fn write(
     let Manifest { name, swarm, made, node, .. } = &backup.manifest;
     notes::saved(name, path);
     // Only the status and the messages read the label, so the backup is good without it.
-    let _ = apply::label_swarm(&flow.observation.sessions, swarm, BACKUP_LABEL, made).await;
+    let _ = apply::label_swarm(&flow.fleet.sessions, swarm, BACKUP_LABEL, made).await;
     swarm_file::keep(flow, node, &content).await?;
     Ok((backup, content.len()))
 }
@@ -123,11 +126,11 @@ fn new_passphrase(ask: impl Fn(&str) -> Result<SecretString, Failure>) -> Result
 }
 
 /// Fetches the state from the manager that has copied it, with everything that a restore needs.
-async fn fetch(flow: &Workflow<'_>, node: &NodeName) -> Result<Backup, Fault> {
-    let sessions = &flow.observation.sessions;
+async fn fetch(connections: Connections<'_>, node: &NodeName) -> Result<Backup, Fault> {
+    let sessions = &connections.fleet.sessions;
     let session = sessions.get(node).ok_or_else(|| Fault::new(node, "no connection"))?;
     let state = apply::fetch_state(session, MOST).await?;
-    let view = flow.view();
+    let view = connections.view();
     let membership = view.membership();
     let roster = membership.ours.as_ref().ok_or_else(|| Fault::new(node, "is no longer in the swarm"))?;
     let record = membership.record(node).ok_or_else(|| Fault::new(node, "is no longer in the swarm"))?;
@@ -135,7 +138,7 @@ async fn fetch(flow: &Workflow<'_>, node: &NodeName) -> Result<Backup, Fault> {
     let address = view.hosts[node].engine().map_or(&record.addr, |running| &running.swarm.node_addr).clone();
     let manifest = Manifest {
         version: VERSION,
-        name: flow.run.inventory.name.clone(),
+        name: connections.run.inventory.name.clone(),
         swarm: roster.cluster.id.clone(),
         node: node.clone(),
         address,
@@ -214,8 +217,8 @@ pub(crate) async fn restore(
             flow.run.note(OLD_KEY);
         }
         flow.look_again().await;
-        flow.await_leader().await;
-        flow.await_lost_members().await;
+        settle::await_leader(&mut flow).await;
+        settle::await_lost_members(&mut flow).await;
     }
     continue_with_all(flow).await
 }
@@ -273,7 +276,7 @@ async fn start(
     node: &NodeName,
 ) -> Result<(), Failure> {
     let held = held_state::of(backup);
-    let plan = |view: &View<'_>| {
+    let plan = |view: &ClusterView<'_>| {
         let mut plan = rescue::restore(view, manifest, backup.unlock_key.is_some(), node);
         if held.is_none() && !plan.is_empty() {
             let message =
@@ -283,16 +286,16 @@ async fn start(
         }
         plan
     };
-    let Some(plan) = &flow.propose(DO_THIS, plan).await else { return Ok(()) };
+    let Some(plan) = &execute::propose(flow, DO_THIS, plan).await else { return Ok(()) };
     let state = held.as_ref().unwrap_or(&backup.state);
-    let mut sent = flow.observation.sessions[node].send_file(ARCHIVE, state).await.map_err(Failure::from);
+    let mut sent = flow.fleet.sessions[node].send_file(ARCHIVE, state).await.map_err(Failure::from);
     if let (Ok(()), Some(key)) = (&sent, &backup.unlock_key) {
-        sent = send_node_key(flow, node, &backup.node_key().unwrap_or_default(), key).await;
+        sent = send_node_key(flow.connections(), node, &backup.node_key().unwrap_or_default(), key).await;
     }
     if sent.is_ok() {
-        flow.execute(plan).await;
+        execute::steps(flow, plan).await;
     }
-    apply::remove_state_copies(&flow.observation.sessions[node]).await;
+    apply::remove_state_copies(&flow.fleet.sessions[node]).await;
     sent
 }
 
@@ -321,56 +324,56 @@ pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, 
     let names: Vec<&str> = lost.iter().map(|name| name.0.as_str()).collect();
     flow.run.words = Vec::from_iter((!lost.is_empty()).then(|| format!("--lost {}", names.join(","))));
     let lost = lost.iter().cloned().collect();
-    flow.await_certainty().await;
-    if let Some(plan) = flow.propose(DO_THIS, |view| rescue::recover(view, &lost)).await {
+    settle::await_certainty(&mut flow).await;
+    if let Some(plan) = execute::propose(&mut flow, DO_THIS, |view| rescue::recover(view, &lost)).await {
         execute_unlocked(&mut flow, &plan).await?;
     }
     // The records of managers that have new addresses are recognised only when they are down.
     if flow.is_well() {
         flow.look_again().await;
-        flow.await_lost_members().await;
+        settle::await_lost_members(&mut flow).await;
     }
     continue_with_all(flow).await
 }
 
 /// Executes a plan. Managers of a locked swarm whose logs it opens get their key files without the lock meanwhile.
-pub(crate) async fn execute_unlocked(flow: &mut Workflow<'_>, plan: &Checked<Plan>) -> Result<(), Failure> {
+pub(crate) async fn execute_unlocked(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> Result<(), Failure> {
     use SwarmAction::{Readdress, Revive};
     let locked = Vec::from_iter(plan.swarm_actions().filter_map(|(node, action)| match action {
         Revive { root, locked: true, .. } | Readdress { root, locked: true, .. } => Some((node, root)),
         _ => None,
     }));
     if locked.is_empty() {
-        flow.execute(plan).await;
+        execute::steps(flow, plan).await;
         return Ok(());
     }
-    let key = match flow.ask_manager(Engine::unlock_key).await {
+    let key = match flow.connections().ask_manager(Engine::unlock_key).await {
         Ok(Some(Some(key))) => key,
-        _ => swarm_keys::read_key(flow).await?,
+        _ => swarm_keys::read_key(&flow.run).await?,
     };
     let send = async {
         for (node, root) in &locked {
             let file = format!("cat {}", shell_word(&root.join(NODE_KEY_PATH).to_string_lossy()));
-            let file = flow.observation.sessions[*node].output_of(&file, 1 << 20).await?;
-            send_node_key(flow, node, &String::from_utf8_lossy(&file), &key).await?;
+            let file = flow.fleet.sessions[*node].output_of(&file, 1 << 20).await?;
+            send_node_key(flow.connections(), node, &String::from_utf8_lossy(&file), &key).await?;
         }
         Ok::<(), Failure>(())
     };
     let sent = send.await;
-    let is_done = sent.is_ok() && flow.execute(plan).await;
+    let is_done = sent.is_ok() && execute::steps(flow, plan).await;
     for (node, _) in locked {
-        apply::remove_state_copies(&flow.observation.sessions[node]).await;
+        apply::remove_state_copies(&flow.fleet.sessions[node]).await;
     }
     if is_done {
         flow.look_again().await;
-        swarm_keys::unlock_with(flow, &key).await?;
+        swarm_keys::unlock_with(flow.connections(), &key).await?;
     }
     sent
 }
 
 /// Unlocks the key file of a manager on this computer, and sends it to the manager.
 async fn send_node_key(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     node: &NodeName,
     file: &str,
     key: &SecretString,
@@ -379,7 +382,7 @@ async fn send_node_key(
         Failure::failed(format!("this unlock key does not fit the key file of {node}; nothing was changed"))
             .help("an older key may still be needed, if the manager was off when the key was replaced")
     })?;
-    let session = &flow.observation.sessions[node];
+    let session = &connections.fleet.sessions[node];
     session.send_file(NODE_KEY, unlocked.expose_secret().as_bytes()).await.map_err(Failure::from)
 }
 

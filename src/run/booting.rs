@@ -8,7 +8,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::labelled_name;
 use skep_plan::cluster::membership::OurSwarm;
 
-use crate::run::{Observation, Run, Unobserved};
+use crate::run::{Fleet, Run, Unobserved};
 
 /// How long a board may take to boot.
 pub(super) const LIMIT: Duration = Duration::from_secs(60);
@@ -18,13 +18,13 @@ impl Run<'_> {
     /// come back by themselves.
     pub(super) fn missed_members(
         &self,
-        observation: &Observation,
+        fleet: &Fleet,
         missed: &BTreeMap<NodeName, Unobserved>,
     ) -> BTreeSet<NodeName> {
         if !self.command.follows_inventory() || missed.is_empty() {
             return BTreeSet::new();
         }
-        let members = match self.view(observation).membership().ours.as_ref() {
+        let members = match self.view(fleet).membership().ours.as_ref() {
             None => apply::past_members(&apply::state_dir(), &self.inventory.name),
             Some(swarm) => members_not_down(swarm),
         };

@@ -19,6 +19,7 @@ use skep_stack::plan::advice;
 use skep_stack::pushed;
 use skep_view::report::{Activity, Level, finding};
 
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load};
 use crate::run::manager;
@@ -34,14 +35,14 @@ pub(crate) async fn write(common: &Common, path: &Path) -> Result<u8, Failure> {
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Bundle)?;
     let flow = Workflow::open(run, true).await?;
     let written = tokio::select! {
-        written = collect(&flow, &stacks, path) => written,
+        written = collect(flow.connections(), &stacks, path) => written,
         () = flow.run.stop.asked() => Err(Failure::failed("stopped; no bundle was written")),
     };
     // Without the run locks, the folders are those of another run.
-    if !flow.observation.busy {
-        join_all(flow.observation.sessions.values().map(clean_up)).await;
+    if !flow.fleet.busy {
+        join_all(flow.fleet.sessions.values().map(clean_up)).await;
     }
-    flow.run.leave(&flow.observation.sessions).await;
+    flow.run.leave(&flow.fleet.sessions).await;
     for warning in written? {
         printer.note(&finding(Level::Warning, &warning, printer.stderr()));
     }
@@ -50,18 +51,22 @@ pub(crate) async fn write(common: &Common, path: &Path) -> Result<u8, Failure> {
 }
 
 /// Returns the warnings.
-async fn collect(flow: &Workflow<'_>, stacks: &Stacks, path: &Path) -> Result<Vec<Finding>, Failure> {
-    let (printer, mut contents) = (flow.run.common.printer(), Contents::default());
-    let (architectures, mut warnings) = packages(flow).await?;
-    images(flow, stacks, &Vec::from_iter(architectures), &mut contents).await?;
-    if !flow.run.inventory.plugins.is_empty() {
+async fn collect(
+    connections: Connections<'_>,
+    stacks: &Stacks,
+    path: &Path,
+) -> Result<Vec<Finding>, Failure> {
+    let (printer, mut contents) = (connections.run.common.printer(), Contents::default());
+    let (architectures, mut warnings) = packages(connections).await?;
+    images(connections, stacks, &Vec::from_iter(architectures), &mut contents).await?;
+    if !connections.run.inventory.plugins.is_empty() {
         warnings.push(advice(
             "the bundle has no volume plugins",
             "install `plugins` while the nodes have an internet connection",
         ));
     }
     let images = contents.images.len();
-    let written = flow.run.downloads.write_bundle(path, contents).await;
+    let written = connections.run.downloads.write_bundle(path, contents).await;
     let (packages, bytes) =
         written.map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
     printer.result(&match printer.json() {
@@ -81,17 +86,17 @@ async fn collect(flow: &Workflow<'_>, stacks: &Stacks, path: &Path) -> Result<Ve
 }
 
 /// Downloads the packages for the systems of the nodes that answer. Returns their architectures, and warnings.
-async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<Finding>), Failure> {
-    let (Workflow { run, observation, .. }, view) = (flow, flow.view());
+async fn packages<'f>(connections: Connections<'f>) -> Result<(BTreeSet<&'f str>, Vec<Finding>), Failure> {
+    let Connections { run, fleet, .. } = connections;
+    let view = connections.view();
     let (present, absent): (Vec<_>, Vec<_>) =
-        view.chosen().partition(|node| observation.sessions.contains_key(&node.name));
-    if observation.busy {
+        view.chosen().partition(|node| fleet.sessions.contains_key(&node.name));
+    if fleet.busy {
         return Err(Failure::new(exit::REFUSED, "another run of skep works on the nodes")
             .help("wait until it has ended"));
     }
     if present.is_empty() {
-        let cause =
-            observation.unreachable.values().next().map(|fault| format!(": {fault}")).unwrap_or_default();
+        let cause = fleet.unreachable.values().next().map(|fault| format!(": {fault}")).unwrap_or_default();
         return Err(Failure::new(
             exit::UNREACHABLE,
             format!("skep needs a node to choose the packages{cause}"),
@@ -101,12 +106,12 @@ async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<
     let names: Vec<_> = present.iter().map(|node| &node.name).collect();
     let title = format!("downloading the packages of {}", list(&names));
     let downloads = names.iter().map(async |&name| {
-        let wanted = desire::downloads(&view, &observation.hosts[name])
+        let wanted = desire::downloads(&view, &fleet.hosts[name])
             .map_err(|problem| Failure::usage(format!("{name}: {}", problem.message)).help(problem.help))?;
-        Ok::<_, Failure>(run.downloads.collect_packages(&observation.sessions[name], &wanted).await?)
+        Ok::<_, Failure>(run.downloads.collect_packages(&fleet.sessions[name], &wanted).await?)
     });
     let complaints: Vec<_> =
-        with_bytes(flow, &title, join_all(downloads)).await.into_iter().collect::<Result<_, _>>()?;
+        with_bytes(run, &title, join_all(downloads)).await.into_iter().collect::<Result<_, _>>()?;
     let complaints = BTreeSet::from_iter(complaints.concat());
     let lacks =
         |line| advice(format!("the bundle lacks a package list: {line}"), "check the node's package sources");
@@ -121,26 +126,23 @@ async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<
             "if they differ, make the bundle again when skep can read one of each kind",
         ));
     }
-    Ok((
-        names.iter().map(|name| observation.hosts[*name].facts.system.architecture.as_str()).collect(),
-        warnings,
-    ))
+    Ok((names.iter().map(|name| fleet.hosts[*name].facts.system.architecture.as_str()).collect(), warnings))
 }
 
 /// Downloads the images of the stacks, except those of `skep image push`, which needs no line.
 async fn images(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     stacks: &Stacks,
     architectures: &[&str],
     contents: &mut Contents,
 ) -> Result<(), Failure> {
-    let (run, logins) = (&flow.run, Logins::of_environment());
-    let swarm = match manager::of(run, &flow.observation) {
-        Some(manager) => manager.observe().await?,
+    let (run, logins) = (connections.run, Logins::of_environment());
+    let swarm = match manager::of(run, connections.fleet) {
+        Some(manager) => manager.snapshot().await?,
         None => Default::default(),
     };
     let registries = Registries::of_options(&run.inventory.engine.options)
-        .with_certificates_of(flow.observation.sessions.values().next())
+        .with_certificates_of(connections.fleet.sessions.values().next())
         .await;
     let names: BTreeSet<_> = stacks.images().map(|name| Image::read(name).familiar()).collect();
     for name in names.iter().filter(|name| pushed::find(&swarm, name).is_none()) {
@@ -152,7 +154,7 @@ async fn images(
                 .await;
             collected.map_err(FetchError::from)
         };
-        with_bytes(flow, &format!("downloading {name}"), download).await.map_err(|why| {
+        with_bytes(connections.run, &format!("downloading {name}"), download).await.map_err(|why| {
             Failure::failed(format!("cannot download the image {name}: {why}; no bundle was written"))
                 .help(why.help())
         })?;
@@ -161,8 +163,9 @@ async fn images(
 }
 
 /// Shows how many bytes a download has brought: on a live line, or else every 15 seconds.
-async fn with_bytes<T>(flow: &Workflow<'_>, title: &str, download: impl Future<Output = T>) -> T {
-    let (printer, downloads) = (flow.run.common.printer(), &flow.run.downloads);
+async fn with_bytes<T>(run: &Run<'_>, title: &str, download: impl Future<Output = T>) -> T {
+    let printer = run.common.printer();
+    let downloads = &run.downloads;
     let (activity, before, mut download) =
         (Activity::begin(&printer, title), downloads.received(), std::pin::pin!(download));
     let pause = std::time::Duration::from_secs(if printer.live() { 1 } else { 15 });

@@ -1,21 +1,55 @@
 //! One connection to each node, however many steps of a workflow need it.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::{LocalBoxFuture, join, join_all, ready};
 use skep_agent::host::{Fault, locked};
+use skep_engine::{Engine, Error};
+use skep_exec::apply::ask_engine;
 use skep_exec::fleet::agent_commands::{AgentCommands, Answers};
 use skep_exec::fleet::{self, HostSession, NoSession};
 use skep_inventory::model::{Node, NodeName};
+use skep_plan::cluster::ClusterView;
 
 use crate::run::options::Caller;
-use crate::run::workflow::Workflow;
+use crate::run::{Fleet, Run};
 
-/// Sessions without a run lock, or why a node has none. A silent node is tried only once.
-pub(super) type LaterSessions = Mutex<BTreeMap<NodeName, Result<Arc<HostSession>, Fault>>>;
+/// The way to the nodes of a run. Code that only reads or asks gets this, and not the whole workflow.
+#[derive(Clone, Copy)]
+pub(crate) struct Connections<'a> {
+    pub(crate) run: &'a Run<'a>,
+    /// The hosts that the run has read at its start.
+    pub(crate) fleet: &'a Fleet,
+    pub(crate) access: &'a Access,
+}
 
-impl Workflow<'_> {
+/// What a run learns about reaching nodes while it goes on.
+#[derive(Default)]
+pub(crate) struct Access {
+    /// Sessions without a run lock, or why a node has none. A silent node is tried only once.
+    later: Mutex<BTreeMap<NodeName, Result<Arc<HostSession>, Fault>>>,
+    /// The way to the nodes if `skep serve` may not change hosts.
+    pub(crate) limited: Option<Rc<dyn AgentCommands>>,
+    /// Whether a node reaches a registry. Each is asked once in a run.
+    pub(super) registries: Mutex<BTreeMap<(NodeName, String), bool>>,
+}
+
+impl<'a> Connections<'a> {
+    pub(crate) fn view(&self) -> ClusterView<'a> {
+        self.run.view(self.fleet)
+    }
+
+    /// Sends a request to the manager that answers for the swarm. None if there is none.
+    pub(crate) async fn ask_manager<T>(
+        &self,
+        request: impl AsyncFnOnce(&Engine) -> Result<T, Error>,
+    ) -> Result<Option<T>, Fault> {
+        let Some(manager) = self.view().manager() else { return Ok(None) };
+        ask_engine(&self.fleet.sessions, &manager, request).await.map(Some)
+    }
+
     /// Does `work` on these nodes at once. Connects, without events, to those that it has not tried yet.
     pub(crate) async fn on_nodes<T>(
         &self,
@@ -28,7 +62,7 @@ impl Workflow<'_> {
             if let Some(session) = self.first_session(name) {
                 return work(session).await;
             }
-            let later = locked(&self.later).get(name).cloned();
+            let later = locked(&self.access.later).get(name).cloned();
             work(&*later.unwrap_or_else(|| Err(self.why_untried(name)))?).await
         };
         join_all(nodes.iter().map(|node| join(ready(node.name.clone()), one(&node.name)))).await
@@ -36,14 +70,13 @@ impl Workflow<'_> {
 
     /// Ends all sessions.
     pub(crate) async fn leave(&self) {
-        let later = std::mem::take(&mut *locked(&self.later));
-        let sessions =
-            later.values().flatten().map(|session| &**session).chain(self.observation.sessions.values());
+        let later = std::mem::take(&mut *locked(&self.access.later));
+        let sessions = later.values().flatten().map(|session| &**session).chain(self.fleet.sessions.values());
         join_all(sessions.map(HostSession::finish)).await;
     }
 
     fn first_session(&self, name: &NodeName) -> Option<&HostSession> {
-        self.observation.sessions.get(name).filter(|session| !session.is_gone())
+        self.fleet.sessions.get(name).filter(|session| !session.is_gone())
     }
 
     async fn connect(&self, nodes: &[Node]) {
@@ -51,8 +84,8 @@ impl Workflow<'_> {
             let is_lost = |known: &Result<Arc<HostSession>, _>| known.as_ref().is_ok_and(|it| it.is_gone());
             self.run.common.caller != Caller::ServeAlone
                 && self.first_session(&node.name).is_none()
-                && !self.observation.unreachable.contains_key(&node.name)
-                && locked(&self.later).get(&node.name).is_none_or(is_lost)
+                && !self.fleet.unreachable.contains_key(&node.name)
+                && locked(&self.access.later).get(&node.name).is_none_or(is_lost)
         };
         let new: Vec<_> = nodes.iter().filter(is_new).cloned().collect();
         if !new.is_empty() {
@@ -60,12 +93,12 @@ impl Workflow<'_> {
                 ready((node.name.clone(), session.map(Arc::new).map_err(Fault::from)))
             };
             let sessions = fleet::connect_each(&new, &self.run.fleet_options(), Arc::new(|_| ()), keep).await;
-            locked(&self.later).extend(sessions.unwrap_or_default());
+            locked(&self.access.later).extend(sessions.unwrap_or_default());
         }
     }
 
     fn why_untried(&self, name: &NodeName) -> Fault {
-        match self.observation.unreachable.get(name) {
+        match self.fleet.unreachable.get(name) {
             Some(fault) => fault.clone(),
             None if self.run.common.caller == Caller::ServeAlone => {
                 Fault::new(name, "`skep serve` has no login there, so this waits for `skep up`")
@@ -75,14 +108,14 @@ impl Workflow<'_> {
     }
 }
 
-impl AgentCommands for Workflow<'_> {
+impl AgentCommands for Connections<'_> {
     fn run<'a>(
         &'a self,
         which: &'a dyn Fn(&NodeName) -> bool,
         words: &'a str,
         input: &'a str,
     ) -> LocalBoxFuture<'a, Answers> {
-        match &self.limited {
+        match &self.access.limited {
             Some(login) => login.run(which, words, input),
             None => Box::pin(
                 self.on_nodes(which, async move |session| session.output_of_agent(words, input).await),

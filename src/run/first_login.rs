@@ -11,26 +11,30 @@ use skep_exec::fleet;
 use skep_inventory::model::NodeName;
 use skep_plan::plan::{self, Action, PhaseName, Plan, Step};
 
+use crate::run::gate;
+use crate::run::inventory_change;
 use crate::run::workflow::Workflow;
-use crate::run::{Observation, Run, exit};
+use crate::run::{Fleet, Run, exit};
 
 /// Shows which hosts need a first login, asks for confirmation, and does the first logins. If one fails, skep reports
 /// the host and leaves it out of the rest of the run. The user has already `agreed` to those of some
 /// nodes. Returns whether the run continues.
 pub(super) async fn take_in(flow: &mut Workflow<'_>, agreed: &[NodeName]) -> bool {
-    let plan = flow.check(plan::first_logins(&flow.view())).await;
-    if plan.is_empty() {
+    let decision = gate::for_hosts(flow.connections(), plan::first_logins(&flow.view())).await;
+    if decision.plan().is_empty() {
         return true;
     }
-    let is_agreed = if plan.steps().all(|(_, step)| agreed.contains(&step.node)) && !flow.run.stop.is_asked()
-    {
-        flow.show(&plan);
-        true
+    let is_agreed = decision.plan().steps().all(|(_, step)| agreed.contains(&step.node));
+    let allowed = if is_agreed && !flow.run.stop.is_asked() {
+        flow.show(decision.plan());
+        decision.allowed()
     } else {
-        flow.agree("Do the first logins?", &plan)
+        flow.agree("Do the first logins?", decision)
     };
-    if is_agreed && flow.write_edit() {
-        match carry_out(&flow.run, &plan, &mut flow.observation).await {
+    if let Some(plan) = allowed
+        && inventory_change::write_edit(flow)
+    {
+        match carry_out(&flow.run, &plan, &mut flow.fleet).await {
             Ok(accounts) if accounts.is_empty() => {}
             Ok(accounts) => {
                 flow.accounts = accounts;
@@ -46,17 +50,17 @@ pub(super) async fn take_in(flow: &mut Workflow<'_>, agreed: &[NodeName]) -> boo
     flow.code.is_none()
 }
 
-async fn carry_out(run: &Run<'_>, plan: &Plan, observation: &mut Observation) -> io::Result<Accounts> {
+async fn carry_out(run: &Run<'_>, plan: &Plan, fleet: &mut Fleet) -> io::Result<Accounts> {
     let (phase, mut places, mut options) = (PhaseName::FirstLogin, BTreeMap::new(), run.fleet_options());
     (run.sink)(Event::PhaseStarted { phase });
     for (step, (_, Step { node, action })) in plan.steps().enumerate() {
         (run.sink)(Event::StepStarted { node: node.clone(), phase, step, title: action.describe().title });
         // A host that accepts a key already has an agent. Its session ends before the first login.
-        if let Some(session) = observation.sessions.remove(node) {
+        if let Some(session) = fleet.sessions.remove(node) {
             session.finish().await;
         }
-        observation.hosts.remove(node);
-        observation.fresh.remove(node);
+        fleet.hosts.remove(node);
+        fleet.fresh.remove(node);
         places.insert(node, step);
         options.first_logins.insert(node.clone(), matches!(action, Action::FirstLogin(first) if first.begun));
     }
@@ -68,17 +72,17 @@ async fn carry_out(run: &Run<'_>, plan: &Plan, observation: &mut Observation) ->
         let fault = match seen {
             Ok((session, host)) => {
                 let owed = session.password_fault().cloned();
-                observation.add(&node, session, host);
-                observation.owed.extend(owed.clone().map(|fault| (node.clone(), fault)));
+                fleet.add(&node, session, host);
+                fleet.owed.extend(owed.clone().map(|fault| (node.clone(), fault)));
                 owed
             }
             Err(missed) => {
-                observation.miss(&node, missed.obstacle());
+                fleet.miss(&node, missed.obstacle());
                 Some(missed.fault(&node))
             }
         };
         // A host whose password stays takes part in the rest of the run.
-        if !observation.owed.contains_key(&node) {
+        if !fleet.owed.contains_key(&node) {
             let changed = usize::from(fault.is_none());
             accounts.insert(node.clone(), Account { changed, time, fault: fault.clone(), stopped: false });
         }

@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_agent::server::ask;
-use skep_docker::{Port, Service};
+use skep_docker::Port;
 use skep_exec::fleet::HostSession;
 use skep_inventory::floating::{Floating, Probe};
 use skep_plan::cluster::{Finding, floating};
 use skep_plan::plan::floating::{arguments, link, place};
 use skep_plan::plan::{PhaseName, Plan, serve};
 
+use crate::run::connections::Connections;
 use crate::run::manager;
+use crate::run::settle;
 use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
 
@@ -20,19 +22,19 @@ use crate::run::workflow::Workflow;
 const ELECTION: Duration = Duration::from_secs(20);
 
 /// Refuses a plan with a new address that another machine has, or with a new port that nothing publishes.
-pub(crate) async fn check(flow: &Workflow<'_>, stacks: &Stacks, plan: &mut Plan) {
+pub(crate) async fn check(connections: Connections<'_>, stacks: &Stacks, plan: &mut Plan) {
     if !plan.refusals.is_empty() || plan.steps().all(|(phase, _)| phase != PhaseName::Floating) {
         return;
     }
-    let inventory = flow.run.inventory;
+    let inventory = connections.run.inventory;
     for floating in inventory.floating() {
-        plan.refusals.extend(unknown_name(flow, floating).await);
+        plan.refusals.extend(unknown_name(connections, floating).await);
     }
     let offered =
-        || flow.observation.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
+        || connections.fleet.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
     for floating in inventory.floating().iter().filter(|it| offered().all(|known| *known != it.socket())) {
         let (address, place, candidates) =
-            (floating.address, place(inventory, floating), candidates(flow, floating));
+            (floating.address, place(inventory, floating), candidates(connections, floating));
         // A node that skep cannot read may hold it by right.
         let is_new = offered().all(|known| *known.ip() != address);
         if let Some((session, _)) = candidates.first().filter(|_| is_new)
@@ -45,7 +47,7 @@ pub(crate) async fn check(flow: &Workflow<'_>, stacks: &Stacks, plan: &mut Plan)
                 help,
             ));
         }
-        if !is_served(flow, stacks, floating, &candidates).await {
+        if !is_served(connections, stacks, floating, &candidates).await {
             let port = format!("{}/{}", floating.socket().port(), floating.protocol());
             let message =
                 format!("{place}: nothing publishes the port {port}, so no node would hold {address}");
@@ -57,29 +59,30 @@ pub(crate) async fn check(flow: &Workflow<'_>, stacks: &Stacks, plan: &mut Plan)
 }
 
 /// With a name that the running servers do not know, all nodes would give up an address that works.
-async fn unknown_name(flow: &Workflow<'_>, floating: &Floating) -> Option<Finding> {
+async fn unknown_name(connections: Connections<'_>, floating: &Floating) -> Option<Finding> {
     let Floating { probe: Probe::Dns(name), address, .. } = floating else { return None };
-    let holders = floating::holders(&flow.view()).remove(address).filter(|holders| !holders.is_empty())?;
+    let holders =
+        floating::holders(&connections.view()).remove(address).filter(|holders| !holders.is_empty())?;
     let asked = Floating { on: [holders, floating.on.clone()].concat(), ..floating.clone() };
     let message = format!(
         "{}: no DNS server knows `{name}`, so no node would hold {address}",
-        place(flow.run.inventory, floating)
+        place(connections.run.inventory, floating)
     );
     let help = "correct the name; or give it to the server first, with `skep stack deploy`";
-    (!answers(floating, &candidates(flow, &asked)).await).then(|| Finding::new(&[], message, help))
+    (!answers(floating, &candidates(connections, &asked)).await).then(|| Finding::new(&[], message, help))
 }
 
 /// The nodes that may hold an address, each with its own one in that network.
-fn candidates<'f>(flow: &'f Workflow<'_>, floating: &Floating) -> Vec<(&'f HostSession, Ipv4Addr)> {
+fn candidates<'f>(connections: Connections<'f>, floating: &Floating) -> Vec<(&'f HostSession, Ipv4Addr)> {
     let one = |name| {
-        let (node, host) = (flow.run.inventory.node(name)?, flow.observation.hosts.get(name)?);
-        Some((flow.observation.sessions.get(name)?, link(node, host, floating.address)?.1.addr()))
+        let (node, host) = (connections.run.inventory.node(name)?, connections.fleet.hosts.get(name)?);
+        Some((connections.fleet.sessions.get(name)?, link(node, host, floating.address)?.1.addr()))
     };
     floating.on.iter().filter_map(one).collect()
 }
 
 async fn is_served(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     stacks: &Stacks,
     floating: &Floating,
     candidates: &[(&HostSession, Ipv4Addr)],
@@ -87,7 +90,7 @@ async fn is_served(
     let fits = |port: Port<'_>| {
         port.number == u64::from(floating.socket().port()) && port.protocol == floating.protocol()
     };
-    if serve::ports(flow.run.inventory)
+    if serve::ports(connections.run.inventory)
         .any(|port| floating.protocol() == "tcp" && port == floating.socket().port())
     {
         return true;
@@ -96,9 +99,9 @@ async fn is_served(
     if stacks.specifications().any(|spec| spec.ports().any(fits)) || stacks.use_network("host") {
         return true;
     }
-    if let Some(manager) = manager::of(&flow.run, &flow.observation)
-        && let Ok(swarm) = manager.running().await
-        && swarm.services.iter().any(|service| Service(service).ports().any(fits))
+    if let Some(manager) = manager::of(connections.run, connections.fleet)
+        && let Ok(swarm) = manager.task_snapshot().await
+        && swarm.services.iter().any(|service| service.ports().any(fits))
     {
         return true;
     }
@@ -118,7 +121,7 @@ pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
     if flow.run.inventory.floating().is_empty() || !flow.run.common.limit.is_empty() {
         return true;
     }
-    flow.look_until(ELECTION, Duration::from_secs(1), |flow| findings(flow).is_empty()).await;
+    settle::look_until(flow, ELECTION, Duration::from_secs(1), |flow| findings(flow).is_empty()).await;
     let (findings, printer) = (findings(flow), flow.run.common.printer());
     for finding in &findings {
         flow.run.note(&skep_view::report::finding(

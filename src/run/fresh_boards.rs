@@ -13,6 +13,7 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::open_hosts::{self, OpenHost, PasswordLogin, needs_keys};
 use skep_plan::plan::swarm::old_inventory;
 
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::workflow::Workflow;
@@ -24,7 +25,7 @@ pub(crate) async fn offer<'a>(flow: &mut Workflow<'a>, changed: &'a OnceLock<Inv
     if flow.code.is_some() || !ask::may_offer(flow.run.common) {
         return Vec::new();
     }
-    let (nodes, inventory) = match ask_and_write(flow).await {
+    let (nodes, inventory) = match ask_and_write(flow.connections()).await {
         Ok(Some(accepted)) => accepted,
         Ok(None) => return Vec::new(),
         Err(failure) => {
@@ -35,14 +36,14 @@ pub(crate) async fn offer<'a>(flow: &mut Workflow<'a>, changed: &'a OnceLock<Inv
     let run = &mut flow.run;
     run.inventory = changed.get_or_init(|| inventory);
     (run.edit, run.file) = (None, history::file_state(&run.common.inventory));
-    flow.observation.history.file.clone_from(&run.file);
+    flow.fleet.history.file.clone_from(&run.file);
     tokio::select! {
         () = record_own_host_keys(flow, &nodes) => {}
         () = flow.run.stop.asked() => {}
     }
     for node in &nodes {
         if needs_keys(&flow.view(), node) {
-            flow.observation.add_fresh(node).await;
+            flow.fleet.add_fresh(node).await;
         }
     }
     flow.look_again().await;
@@ -50,8 +51,8 @@ pub(crate) async fn offer<'a>(flow: &mut Workflow<'a>, changed: &'a OnceLock<Inv
 }
 
 /// Returns the nodes and the new inventory. None if there is nothing to offer, or the user declines.
-async fn ask_and_write(flow: &Workflow<'_>) -> Result<Option<(Vec<NodeName>, Inventory)>, Failure> {
-    let (run, view) = (&flow.run, flow.view());
+async fn ask_and_write(connections: Connections<'_>) -> Result<Option<(Vec<NodeName>, Inventory)>, Failure> {
+    let (run, view) = (connections.run, connections.view());
     let boards: Vec<_> = open_hosts::left_open(&view).into_iter().filter(OpenHost::is_fresh).collect();
     // After a change, an old copy of the inventory would look like the newest one.
     if boards.is_empty() || old_inventory::doubt(&view).is_some() {
@@ -112,8 +113,8 @@ fn question(run: &Run<'_>, boards: &[OpenHost<'_>]) -> String {
 }
 
 /// skep may have recorded the host key of the image, which the first boot replaces.
-async fn record_own_host_keys(Workflow { run, observation, .. }: &Workflow<'_>, nodes: &[NodeName]) {
-    let sessions = observation.sessions.iter().filter(|(node, _)| nodes.contains(node));
+async fn record_own_host_keys(Workflow { run, fleet, .. }: &Workflow<'_>, nodes: &[NodeName]) {
+    let sessions = fleet.sessions.iter().filter(|(node, _)| nodes.contains(node));
     let record = sessions.map(|(node, session)| async move {
         let progress = Progress::text("checking that the first boot is over");
         (run.sink)(Event::StepProgress { node: node.clone(), progress });

@@ -1,207 +1,140 @@
-//! The only way from a plan to its executor: reads the facts that the gate needs, and does what it has added.
+//! Answers the questions of the gate from the nodes. Every plan gets its decision here.
 
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 
-use skep_event::Command;
-use skep_exec::apply::stack::change::{StackExecutor, task_files};
-use skep_exec::apply::stack::{Manager, Waiting};
-use skep_exec::apply::{self, ExecuteOptions};
-use skep_gate::{Checked, GateInput, StackChange, Subject};
-use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::cluster::{Finding, View, membership};
+use skep_agent::server::task_files::TaskFiles;
+use skep_docker::SwarmSnapshot;
+use skep_exec::apply::stack::Manager;
+use skep_exec::apply::stack::change::task_files;
+use skep_exec::fleet::agent_commands::AgentCommands;
+use skep_gate::{Decision, GateInput, ImageQuestion, Obstacles, Origin, Paths, Source, StackChange, Survey};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
 use skep_plan::plan::Plan;
 use skep_plan::plan::layout::Layout;
-use skep_stack::plan::Observed;
+use skep_volumes::Catalog;
 use skep_volumes::left_behind::Departure;
 
-use crate::run::failure::Failure;
-use crate::run::image::{ensure, obtainable};
-use crate::run::options::Common;
+use crate::run::connections::Connections;
+use crate::run::image::obtainable;
 use crate::run::stack::hosts;
-use crate::run::volume::ages;
 use crate::run::volume::catalog::{self, History};
-use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{exit, manager, restoring};
+use crate::run::{manager, restoring};
 
-impl Workflow<'_> {
-    /// Lets the gate judge a plan of hosts. Asks nobody if the plan leaves all tasks alone.
-    pub(crate) async fn check(&self, mut plan: Plan) -> Checked<Plan> {
-        if let Some(manager) = self.manager_for(&plan) {
-            match Box::pin(manager.observe()).await {
-                Ok(mut swarm) => {
-                    if restoring::is_due(self) {
-                        restoring::drop_tasks_of_backup(&mut swarm);
-                    }
-                    return Box::pin(self.check_on(&manager, &swarm, &plan)).await;
-                }
-                // A restart may be what the swarm needs.
-                Err(error) => plan.warn([Finding::warning(format!(
-                    "skep cannot check what this does to services: {error}"
-                ))]),
-            }
+/// Lets the gate judge a plan of hosts. Asks nobody if the plan leaves all tasks alone.
+pub(crate) async fn for_hosts(connections: Connections<'_>, mut plan: Plan) -> Decision<Plan> {
+    let manager = manager_for(connections, &plan);
+    let mut swarm = SwarmSnapshot::default();
+    if let Some(manager) = &manager {
+        match Box::pin(manager.snapshot()).await {
+            Ok(read) => swarm = read,
+            // A restart may be what the swarm needs.
+            Err(error) => plan
+                .warn([Finding::warning(format!("skep cannot check what this does to services: {error}"))]),
         }
-        skep_gate::check(&plan, &self.gate_input(&Observed::default()))
+    }
+    if manager.is_some() && restoring::is_due(connections) {
+        restoring::drop_tasks_of_backup(&mut swarm);
+    }
+    let source = Nodes { connections, manager: manager.as_ref() };
+    Box::pin(skep_gate::decide(&plan, input(connections, &swarm), &source)).await
+}
+
+/// Lets the gate judge a plan of services.
+pub(crate) async fn for_services(
+    connections: Connections<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+    change: &StackChange,
+    origin: Origin<'_>,
+) -> Decision<StackChange> {
+    let input = input(connections, swarm).with_origin(origin);
+    Box::pin(skep_gate::decide(change, input, &Nodes { connections, manager: Some(manager) })).await
+}
+
+/// The manager to ask about a plan. None if the plan leaves all tasks alone.
+pub(super) fn manager_for(connections: Connections<'_>, plan: &Plan) -> Option<Manager> {
+    if skep_gate::concerns_tasks(plan) { manager::of(connections.run, connections.fleet) } else { None }
+}
+
+fn input<'a>(connections: Connections<'a>, swarm: &'a SwarmSnapshot) -> GateInput<'a> {
+    GateInput::new(swarm, Layout::of(connections.run.inventory), &connections.fleet.hosts)
+}
+
+/// The nodes of a run with an inventory.
+struct Nodes<'a> {
+    connections: Connections<'a>,
+    /// None if the plan leaves all tasks alone.
+    manager: Option<&'a Manager>,
+}
+
+impl Source for Nodes<'_> {
+    async fn task_files(
+        &self,
+        services: &[&str],
+        nodes: &BTreeSet<NodeName>,
+    ) -> BTreeMap<NodeName, TaskFiles> {
+        task_files(&self.connections, services, nodes).await
     }
 
-    /// The same for any plan, if the swarm is known.
-    pub(crate) async fn check_on<P: Subject>(
-        &self,
-        manager: &Manager,
-        swarm: &Observed,
-        plan: &P,
-    ) -> Checked<P> {
-        let mut input = self.gate_input(swarm);
-        let forecast =
-            if plan.is_refused() { skep_gate::Forecast::default() } else { plan.forecast(&input, &[]) };
-        input.files = task_files(self, forecast.stopping()).await;
-        let mut leaving = forecast.departures();
-        if restoring::is_due(self) {
+    async fn survey(&self, paths: &Paths) -> BTreeMap<NodeName, Survey> {
+        Box::pin(hosts::survey(self.connections, paths)).await
+    }
+
+    async fn catalog(&self, mut departures: BTreeMap<NodeName, Departure>) -> Option<Catalog> {
+        let connections = self.connections;
+        if restoring::is_due(connections) {
             // The labels say where the volumes were at the time of the backup. They are corrected later in this run.
-            leaving.retain(|_, departure| *departure != Departure::Replacement);
+            departures.retain(|_, departure| *departure != Departure::Replacement);
         }
-        if !leaving.is_empty() {
-            let knows =
-                |node| self.observation.hosts.get(node).is_some_and(|host| host.facts.backup.is_some());
-            let history = if leaving.keys().all(knows) { History::OfNodesThatAnswer } else { History::Whole };
-            let mut catalog = Box::pin(catalog::read(self, history)).await;
-            // A drain or a shutdown loses no volume, and must not wait for a target that is off.
-            let for_good = leaving.iter().filter(|(_, departure)| departure.is_for_good());
-            let for_good: Vec<_> = for_good.map(|(node, _)| node.clone()).collect();
-            Box::pin(catalog::confirm_backups(self, &mut catalog, &for_good, 0)).await;
-            input
-                .catalog
-                .insert(catalog)
-                .volumes
-                .retain(|node, _| leaving.get(node) != Some(&Departure::Replacement));
+        if departures.is_empty() {
+            return None;
         }
-        let first = skep_gate::check(plan, &input);
-        (input.unobtainable, input.absent) = tokio::join!(
-            Box::pin(obtainable::obstacles(self, manager, &first.verdict().questions)),
-            Box::pin(hosts::absent(self, &first.verdict().paths))
-        );
-        if input.unobtainable.is_empty() && input.absent.is_empty() {
-            first
+        let knows_its_backups =
+            |node| connections.fleet.hosts.get(node).is_some_and(|host| host.facts.backup.is_some());
+        let history = if departures.keys().all(knows_its_backups) {
+            History::OfNodesThatAnswer
         } else {
-            skep_gate::check(plan, &input)
-        }
-    }
-
-    fn gate_input<'s>(&'s self, swarm: &'s Observed) -> GateInput<'s> {
-        GateInput::new(swarm, Layout::of(self.run.inventory), &self.observation.hosts)
-    }
-
-    fn manager_for(&self, plan: &Plan) -> Option<Manager> {
-        manager::of(&self.run, &self.observation).filter(|_| skep_gate::concerns_tasks(plan))
-    }
-
-    /// Makes a plan if all is well so far, shows it and asks. Returns the plan if it may be executed.
-    pub(crate) async fn propose(
-        &mut self,
-        question: &str,
-        plan: impl FnOnce(&View<'_>) -> Plan,
-    ) -> Option<Checked<Plan>> {
-        let plan = self.check(self.is_well().then(|| plan(&self.view()))?).await;
-        self.agree(question, &plan).then_some(plan)
-    }
-
-    /// Proposes a plan and executes it. Returns whether everything was done, in earlier plans too.
-    pub(crate) async fn make(&mut self, question: &str, plan: impl FnOnce(&View<'_>) -> Plan) -> bool {
-        if let Some(plan) = self.propose(question, plan).await {
-            self.execute(&plan).await;
-        }
-        self.is_well()
-    }
-
-    /// Shows a plan that needs no question, and executes it.
-    pub(crate) async fn make_unasked(&mut self, plan: Plan) -> bool {
-        let plan = self.check(plan).await;
-        self.show(&plan);
-        !plan.is_refused() && self.execute(&plan).await
-    }
-
-    /// Executes a plan. Returns whether none of its steps failed.
-    pub(crate) async fn execute(&mut self, plan: &Checked<Plan>) -> bool {
-        let Ok(before) =
-            Box::pin(self.prepare(plan)).await.inspect_err(|failure| self.print_failure(failure))
-        else {
-            self.code = Some(exit::FAILED);
-            return false;
+            History::Whole
         };
-        let (run, view) = (&self.run, self.view());
-        let options = ExecuteOptions {
-            sessions: &self.observation.sessions,
-            swarm: membership::ours(&view),
-            managers: membership::managers(&view),
-            inventory: run.inventory,
-            run: run.id(),
-            forks: usize::from(run.common.forks),
-            sink: &run.sink,
-            stop: &run.stop,
-            downloads: &run.downloads,
-        };
-        let (ask, mut asked) = tokio::sync::mpsc::unbounded_channel::<apply::Restarted>();
-        let refill = async {
-            while let Some((node, answer)) = asked.recv().await {
-                let Some((manager, swarm)) = &before else { continue };
-                let _ = answer.send(Box::pin(ensure::refill(self, manager, swarm, &node)).await);
-            }
-        };
-        let (accounts, ()) = tokio::join!(Box::pin(apply::execute_checked(plan, options, ask)), refill);
-        let went_well = !apply::any_failed(&accounts);
-        apply::add(&mut self.accounts, accounts);
-        Box::pin(ages::print_restored(self, plan)).await;
-        went_well
+        let mut catalog = Box::pin(catalog::read(connections, history)).await;
+        // A drain or a shutdown loses no volume, and must not wait for a target that is off.
+        let for_good = departures.iter().filter(|(_, departure)| departure.is_for_good());
+        let for_good: Vec<_> = for_good.map(|(node, _)| node.clone()).collect();
+        Box::pin(catalog::confirm_backups(connections, &mut catalog, &for_good, 0)).await;
+        // The machine that answers under that name is the new one.
+        catalog.volumes.retain(|node, _| departures.get(node) != Some(&Departure::Replacement));
+        Some(catalog)
     }
 
-    /// Brings the images and makes the ties. Returns the swarm before the first step, if that matters.
-    async fn prepare(&self, plan: &Checked<Plan>) -> Result<Option<(Manager, Observed)>, Failure> {
-        if let Some(refusal) = plan.refusals.first() {
-            return Err(Failure::failed(&refusal.message).help(refusal.help()));
-        }
-        let Some(manager) = self.manager_for(plan) else { return Ok(None) };
-        ensure::ensure(self, &manager, plan.verdict().needs.clone()).await?;
-        manager.tie(&plan.verdict().ties).await?;
-        Ok(manager.observe().await.ok().map(|swarm| (manager, swarm)))
-    }
-
-    /// The executor of a plan of services, which waits for each of them up to `limit`.
-    pub(crate) fn executor<'e>(
-        &'e self,
-        manager: &'e Manager,
-        change: &'e Checked<StackChange>,
-        limit: Duration,
-    ) -> StackExecutor<'e> {
-        StackExecutor {
-            manager,
-            nodes: self,
-            change,
-            waiting: Waiting { limit, sink: &self.run.sink, stop: &self.run.stop },
-        }
-    }
-
-    /// Brings the images of a plan of services, and then does `work`. Returns whether all run.
-    pub(crate) async fn with_images(
-        &self,
-        executor: &StackExecutor<'_>,
-        work: impl Future<Output = Result<bool, skep_engine::Error>>,
-    ) -> bool {
-        let all = async {
-            ensure::ensure(self, executor.manager, executor.change.verdict().needs.clone()).await?;
-            Ok(work.await?)
-        };
-        all.await.inspect_err(|failure| self.print_failure(failure)).unwrap_or_default()
+    async fn unobtainable(&self, questions: &[ImageQuestion]) -> Obstacles {
+        let Some(manager) = self.manager else { return Obstacles::new() };
+        Box::pin(obtainable::obstacles(self.connections, manager, questions)).await
     }
 }
 
-/// Runs a command that has one plan and nothing else.
-pub(crate) async fn one_plan(
-    common: &Common,
-    inventory: &Inventory,
-    command: Command,
-    nodes: &[NodeName],
-    plan: impl FnOnce(&View<'_>) -> Plan,
-) -> Result<u8, Failure> {
-    let mut flow = Workflow::begin(common, inventory, command, nodes).await?;
-    flow.make(DO_THIS, plan).await;
-    Ok(flow.end().await)
+/// The nodes as the limited login of `skep serve` reaches them. It can only update services, so no node leaves, and the
+/// nodes pull the new images before a task stops.
+pub(crate) struct LimitedNodes<'a>(pub(crate) &'a dyn AgentCommands);
+
+impl Source for LimitedNodes<'_> {
+    async fn task_files(
+        &self,
+        services: &[&str],
+        nodes: &BTreeSet<NodeName>,
+    ) -> BTreeMap<NodeName, TaskFiles> {
+        task_files(self.0, services, nodes).await
+    }
+
+    async fn survey(&self, _: &Paths) -> BTreeMap<NodeName, Survey> {
+        BTreeMap::new()
+    }
+
+    async fn catalog(&self, _: BTreeMap<NodeName, Departure>) -> Option<Catalog> {
+        None
+    }
+
+    async fn unobtainable(&self, _: &[ImageQuestion]) -> Obstacles {
+        Obstacles::new()
+    }
 }

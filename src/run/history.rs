@@ -14,13 +14,13 @@ use skep_plan::cluster::{LocalHistory, REVISIONS_LABEL};
 use skep_plan::plan::swarm::{SwarmAction, old_inventory, outsiders};
 use skep_plan::plan::undo::PastAction;
 
-use crate::run::{Observation, Run};
+use crate::run::{Fleet, Run};
 
 impl Run<'_> {
     /// Reads the parts of the history that matter for these hosts. A healthy swarm needs no journal.
-    pub(super) fn history(&self, observation: &Observation) -> LocalHistory {
+    pub(super) fn history(&self, fleet: &Fleet) -> LocalHistory {
         let mut history = LocalHistory { file: self.file.clone(), ..LocalHistory::default() };
-        let view = self.view(observation);
+        let view = self.view(fleet);
         let membership = view.membership();
         match &membership.ours {
             None => history.backup = apply::backup_notes::newest(self.inventory),
@@ -36,18 +36,13 @@ impl Run<'_> {
     }
 
     /// Lets the swarm remember that it follows `inventory`, which is in `file`. An old copy is not remembered.
-    pub(super) async fn remember(
-        &self,
-        observation: &Observation,
-        inventory: &Inventory,
-        file: Option<&FileState>,
-    ) {
-        let view = self.view(observation);
+    pub(super) async fn remember(&self, fleet: &Fleet, inventory: &Inventory, file: Option<&FileState>) {
+        let view = self.view(fleet);
         let Some((roster, file)) = view.membership().ours.as_ref().zip(file) else { return };
         let label =
             Revisions::of(&roster.cluster).label_after(inventory, file, &self.owner.who, Timestamp::now());
         let Some(label) = label.filter(|_| old_inventory::doubt(&view).is_none()) else { return };
-        let labelled = apply::label_swarm(&observation.sessions, &roster.cluster.id, REVISIONS_LABEL, &label);
+        let labelled = apply::label_swarm(&fleet.sessions, &roster.cluster.id, REVISIONS_LABEL, &label);
         tokio::select! {
             labelled = labelled => if let Err(fault) = labelled {
                 let cause = format!("the next run notes this inventory in the swarm: {fault}");

@@ -12,20 +12,19 @@ pub(crate) mod transfer;
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
 use skep_agent::host::Fault;
 use skep_agent::server::ask;
 use skep_docker::Info;
 use skep_engine::{Api, SOCKET};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
-use skep_stack::image_store::Stored;
+use skep_stack::image_store::{Store, Stored};
 
-use crate::run::workflow::Workflow;
+use crate::run::connections::Connections;
 
 /// Asks the engines of these nodes at once.
 pub(crate) async fn ask_engines<T>(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     which: impl Fn(&NodeName) -> bool,
     ask: impl AsyncFn(&HostSession, &Api) -> Result<T, skep_engine::Error>,
 ) -> BTreeMap<NodeName, Result<T, Fault>> {
@@ -34,20 +33,20 @@ pub(crate) async fn ask_engines<T>(
             .await
             .map_err(|error| Fault::new(session.node(), error))
     };
-    flow.on_nodes(which, ask).await.into_iter().collect()
+    connections.on_nodes(which, ask).await.into_iter().collect()
 }
 
 async fn stored(api: &Api) -> Result<Vec<Stored>, skep_engine::Error> {
-    Ok(api.list("list the images", "/images/json").await?.iter().map(Stored::read).collect())
+    Ok(api.stored_images().await?.iter().map(Stored::from).collect())
 }
 
-async fn info(api: &Api) -> Result<Value, skep_engine::Error> {
-    api.get("describe itself", "/info").await
+async fn store(api: &Api) -> Result<Store, skep_engine::Error> {
+    Ok(Store::from(Info(&api.info().await?)))
 }
 
 /// The free bytes on the disk of an engine.
 async fn free(session: &HostSession, api: &Api) -> Option<u64> {
-    let info = info(api).await.ok()?;
+    let info = api.info().await.ok()?;
     let question = if Info(&info).has_containerd_store() { ask::FREE_IN_CONTAINERD } else { ask::FREE };
     session.ask_agent(question, Info(&info).root()).await?.parse().ok()
 }

@@ -98,24 +98,21 @@ impl<'a> InventoryChange<'a> {
     }
 }
 
-impl Workflow<'_> {
-    /// Writes the run's change of the inventory, once the user has agreed. Returns whether the run continues.
-    pub(super) fn write_edit(&mut self) -> bool {
-        let Some(edit) = self.run.edit else { return true };
-        match edit.write() {
-            Ok(note) => {
-                self.run.note(note);
-                self.run
-                    .note(push_advice(self.run.inventory).filter(|_| !note.is_empty()).unwrap_or_default());
-                (self.run.edit, self.run.file) = (None, history::file_state(edit.path));
-            }
-            Err(failure) => {
-                self.run.reporter.pause(|| failure.print(&self.run.common.printer()));
-                self.code = Some(failure.code);
-            }
+/// Writes the run's change of the inventory, once the user has agreed. Returns whether the run continues.
+pub(super) fn write_edit(flow: &mut Workflow<'_>) -> bool {
+    let Some(edit) = flow.run.edit else { return true };
+    match edit.write() {
+        Ok(note) => {
+            flow.run.note(note);
+            flow.run.note(push_advice(flow.run.inventory).filter(|_| !note.is_empty()).unwrap_or_default());
+            (flow.run.edit, flow.run.file) = (None, history::file_state(edit.path));
         }
-        self.code.is_none()
+        Err(failure) => {
+            flow.run.reporter.pause(|| failure.print(&flow.run.common.printer()));
+            flow.code = Some(failure.code);
+        }
     }
+    flow.code.is_none()
 }
 
 /// A refused change is not written, so the refusal must name the lines that the nodes have in the present text.

@@ -9,7 +9,7 @@ use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::SwarmAction;
 
 use crate::run::probes;
-use crate::run::{Observation, Run};
+use crate::run::{Fleet, Run};
 
 /// The nodes that join the swarm in a plan.
 pub(crate) fn newcomers(plan: &Plan) -> impl Iterator<Item = NodeName> {
@@ -21,30 +21,30 @@ pub(crate) fn newcomers(plan: &Plan) -> impl Iterator<Item = NodeName> {
 
 /// What stops containers on new members and on other members from reaching each other. Does nothing if no node has
 /// joined.
-pub(crate) async fn findings(run: &Run<'_>, observation: &mut Observation) -> Vec<Finding> {
-    if observation.joined.is_empty() {
+pub(crate) async fn findings(run: &Run<'_>, fleet: &mut Fleet) -> Vec<Finding> {
+    if fleet.joined.is_empty() {
         return Vec::new();
     }
-    let view = run.view(observation);
-    let reach = probes::reach::drive_newcomers(&view, &observation.sessions, &observation.joined).await;
-    let findings = skep_audit::joined::findings(&view, &reach, &observation.joined);
+    let view = run.view(fleet);
+    let reach = probes::reach::drive_newcomers(&view, &fleet.sessions, &fleet.joined).await;
+    let findings = skep_audit::joined::findings(&view, &reach, &fleet.joined);
     if findings.is_empty() {
         return findings;
     }
     // The command that opens a port depends on the packet filter of the host. Only an inspection, as in an audit, reads
     // that.
-    inspect(run, observation, &skep_audit::joined::concerned(&findings)).await;
-    skep_audit::joined::findings(&run.view(observation), &reach, &observation.joined)
+    inspect(run, fleet, &skep_audit::joined::concerned(&findings)).await;
+    skep_audit::joined::findings(&run.view(fleet), &reach, &fleet.joined)
 }
 
-async fn inspect(run: &Run<'_>, observation: &mut Observation, nodes: &BTreeSet<NodeName>) {
-    let sessions = observation.sessions.iter().filter(|(name, _)| nodes.contains(name));
+async fn inspect(run: &Run<'_>, fleet: &mut Fleet, nodes: &BTreeSet<NodeName>) {
+    let sessions = fleet.sessions.iter().filter(|(name, _)| nodes.contains(name));
     let inspections = sessions.map(|(name, session)| async move {
         let seen = session.inspect(Vec::new(), skep_audit::wanted(run.inventory, name)).await;
         (name.clone(), seen.ok().and_then(|seen| seen.facts.inspection))
     });
     for (name, inspection) in join_all(inspections).await {
-        if let Some(host) = observation.hosts.get_mut(&name) {
+        if let Some(host) = fleet.hosts.get_mut(&name) {
             host.facts.inspection = inspection;
         }
     }

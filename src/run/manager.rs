@@ -6,20 +6,20 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use skep_agent::host::Fault;
+use skep_docker::SwarmSnapshot;
 use skep_event::{Event, Sink};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::{self, HostSession};
 use skep_inventory::model::Node;
-use skep_stack::plan::Observed;
 
 use crate::run::failure::Failure;
-use crate::run::{Observation, Run, exit};
+use crate::run::{Fleet, Run, exit};
 
 /// How long a manager may take before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_secs(2);
 
 /// Connects to a manager, and reads what the swarm has. The session must live as long as the manager is needed.
-pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Observed), Failure> {
+pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, SwarmSnapshot), Failure> {
     let mut managers = Vec::from_iter(run.inventory.managers());
     // Any manager may answer, but those of `--limit` are asked first.
     managers.sort_by_key(|node| !run.choices.includes(&node.name));
@@ -47,8 +47,8 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Obse
 }
 
 /// The manager that answers for the swarm, of those that a run has reached.
-pub(crate) fn of(run: &Run<'_>, observation: &Observation) -> Option<Manager> {
-    observation.sessions.get(&run.view(observation).manager()?).map(Manager::new)
+pub(crate) fn of(run: &Run<'_>, fleet: &Fleet) -> Option<Manager> {
+    fleet.sessions.get(&run.view(fleet).manager()?).map(Manager::new)
 }
 
 /// Connects to one node.
@@ -67,9 +67,9 @@ pub(crate) async fn session(run: &Run<'_>, node: &Node) -> Result<HostSession, F
     Ok(sessions.pop().ok_or_else(|| Fault::new(&node.name, "it was not tried"))??)
 }
 
-async fn one(run: &Run<'_>, node: &Node) -> Result<(HostSession, Manager, Observed), Fault> {
+async fn one(run: &Run<'_>, node: &Node) -> Result<(HostSession, Manager, SwarmSnapshot), Fault> {
     let session = session(run, node).await?;
     let manager = Manager::new(&session);
-    let observed = manager.observe().await.map_err(|error| Fault::new(&node.name, error))?;
+    let observed = manager.snapshot().await.map_err(|error| Fault::new(&node.name, error))?;
     Ok((session, manager, observed))
 }

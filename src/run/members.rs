@@ -6,8 +6,8 @@ use skep_event::Command;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::plan::swarm::removal::{LabelsAfter, availability, with_labels};
 
+use crate::run::execute::one_plan;
 use crate::run::failure::Failure;
-use crate::run::gate::one_plan;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::{Run, exit};
@@ -25,9 +25,9 @@ pub(crate) async fn check_only_node_is_off(
     }
     let common = Common { wait: Some(Duration::ZERO), ..common.clone() };
     let run = Run::quietly(&common, old, Default::default(), Command::Status)?;
-    let observation = run.observe(false).await?;
-    run.leave(&observation.sessions).await;
-    if observation.hosts.values().all(|host| host.facts.swarm_files.certificate.is_empty()) {
+    let fleet = run.observe(false).await?;
+    run.leave(&fleet.sessions).await;
+    if fleet.hosts.values().all(|host| host.facts.swarm_files.certificate.is_empty()) {
         return Ok(());
     }
     let (name, address) = (&node.name, &node.address);

@@ -16,23 +16,25 @@ use skep_stack::login::Logins;
 use skep_stack::program;
 
 use crate::run::Run;
-use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::connections::Connections;
+use crate::run::execute;
+use crate::run::workflow::Workflow;
 
 /// The most that the look at a node's programs may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
 /// Compares the plugins of the inventory with those of the nodes, and plans what is missing. None if nothing is.
-pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<skep_gate::Checked<Plan>> {
-    let Workflow { run, observation, .. } = flow;
+pub(crate) async fn plan(connections: Connections<'_>) -> Option<Plan> {
+    let Connections { run, fleet, .. } = connections;
     if run.inventory.plugins.is_empty() {
         return None;
     }
     let is_ready = |name: &NodeName| {
-        run.choices.includes(name) && observation.hosts.get(name).and_then(Host::engine).is_some()
+        run.choices.includes(name) && fleet.hosts.get(name).and_then(Host::engine).is_some()
     };
-    let sessions: Vec<_> = observation.sessions.iter().filter(|(name, _)| is_ready(name)).collect();
+    let sessions: Vec<_> = fleet.sessions.iter().filter(|(name, _)| is_ready(name)).collect();
     let looks = sessions.iter().map(|(name, session)| async {
-        let architecture = observation.hosts[*name].facts.system.architecture.clone();
+        let architecture = fleet.hosts[*name].facts.system.architecture.clone();
         ((*name).clone(), look(run, session, architecture).await)
     });
     let mut plan = Plan::default();
@@ -50,15 +52,15 @@ pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<skep_gate::Checked<Plan>
     if let Some((_, session)) = sessions.first() {
         add_rights(session, &mut changes, &mut plan).await;
     }
-    plan.phases = volumes::plugins(&flow.view(), changes).phases;
-    let plan = flow.check(plan).await;
+    plan.phases = volumes::plugins(&connections.view(), changes).phases;
+
     (!plan.is_empty() || !plan.problems.is_empty()).then_some(plan)
 }
 
 /// Installs what is missing. Returns whether all nodes have their plugins.
 pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
-    let Some(plan) = plan(flow).await else { return true };
-    flow.agree(DO_THIS, &plan) && flow.execute(&plan).await && plan.problems.is_empty()
+    let Some(plan) = plan(flow.connections()).await else { return true };
+    execute::whole(flow, plan).await
 }
 
 async fn look(
@@ -108,8 +110,10 @@ async fn add_rights(session: &HostSession, changes: &mut Vec<(NodeName, VolumeAc
     for (_, action) in changes.iter_mut() {
         let VolumeAction::Plugin { name, image, rights, .. } = action else { continue };
         if !known.contains_key(image) {
-            let found =
-                super::stack::plugins::rights(&manager, image, &logins).await.unwrap_or_else(|cause| {
+            let found = super::stack::plugins::with_rights(&manager, image, &logins)
+                .await
+                .map(|plugin| plugin.rights)
+                .unwrap_or_else(|cause| {
                     let message = format!("the plugin {name} cannot be installed: {cause}");
                     plan.problems.push(Finding::new(&[], message, engine_help(&cause)));
                     Value::Null

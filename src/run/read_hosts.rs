@@ -16,34 +16,34 @@ use skep_plan::plan::desire;
 
 use crate::run::failure::Failure;
 use crate::run::outdated::outdated_hosts;
-use crate::run::{Observation, Run, Unobserved, ask, booting, concurrent_runs};
+use crate::run::{Fleet, Run, Unobserved, ask, booting, concurrent_runs};
 
 /// What was seen of the hosts so far.
 #[derive(Default)]
 struct Readings {
-    observation: Observation,
+    fleet: Fleet,
     looked_at: BTreeMap<NodeName, Instant>,
     /// The hosts whose state could not be read, with the reason.
     missed: BTreeMap<NodeName, Unobserved>,
 }
 
 impl<'a> Run<'a> {
-    pub(crate) async fn look(&self, lock: bool) -> Result<Observation, Failure> {
+    pub(crate) async fn look(&self, lock: bool) -> Result<Fleet, Failure> {
         let mut look = Readings::default();
         self.look_until_free(lock, &mut look).await?;
-        look.observation.missed_members = self.missed_members(&look.observation, &look.missed);
+        look.fleet.missed_members = self.missed_members(&look.fleet, &look.missed);
         self.await_booting(lock, &mut look).await?;
-        let Readings { mut observation, looked_at, missed } = look;
+        let Readings { mut fleet, looked_at, missed } = look;
         for (name, why) in missed {
-            observation.busy |= matches!(why, Unobserved::Busy(_));
+            fleet.busy |= matches!(why, Unobserved::Busy(_));
             let (obstacle, fault) = (why.obstacle(), why.fault(&name));
             (self.sink)(Event::Unreachable { node: name.clone(), fault: fault.clone(), obstacle });
-            observation.unreachable.insert(name, fault);
+            fleet.unreachable.insert(name, fault);
         }
-        let outdated = outdated_hosts(&observation.hosts, &looked_at, Instant::now());
-        self.look_again_at(&mut observation, |name| outdated.contains(name)).await;
-        observation.history = self.history(&observation);
-        Ok(observation)
+        let outdated = outdated_hosts(&fleet.hosts, &looked_at, Instant::now());
+        self.look_again_at(&mut fleet, |name| outdated.contains(name)).await;
+        fleet.history = self.history(&fleet);
+        Ok(fleet)
     }
 
     /// Looks at all nodes. If another run started at the same time and stops for this one, waits until it has.
@@ -54,7 +54,7 @@ impl<'a> Run<'a> {
         loop {
             let busy = self.look_at(&nodes, &options, lock, look).await?;
             let waits = lock && begun.elapsed() < concurrent_runs::GIVING_WAY;
-            let sessions = look.observation.sessions.keys();
+            let sessions = look.fleet.sessions.keys();
             if !waits || !concurrent_runs::is_ours(sessions, &busy, jiff::Timestamp::now()) {
                 let busy = busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner)));
                 look.missed.extend(busy);
@@ -72,7 +72,7 @@ impl<'a> Run<'a> {
 
     /// Waits for members that may be booting. With `--wait`, skep has waited already.
     async fn await_booting(&self, lock: bool, look: &mut Readings) -> Result<(), Failure> {
-        let members = &look.observation.missed_members;
+        let members = &look.fleet.missed_members;
         let booting = self.nodes(|name| {
             members.contains(name) && matches!(look.missed.get(name), Some(Unobserved::Away(_)))
         });
@@ -99,19 +99,19 @@ impl<'a> Run<'a> {
         let mut busy = Vec::new();
         for (name, seen, at) in surveys.map_err(Failure::usage)? {
             if let Err(why) = &seen {
-                look.observation.miss(&name, why.obstacle());
+                look.fleet.miss(&name, why.obstacle());
             }
             let may_be_set_up = self.command.follows_inventory() && self.choices.includes(&name);
             match seen {
                 Ok((session, host)) => {
-                    look.observation.add(&name, session, host);
-                    if may_be_set_up && needs_keys(&self.view(&look.observation), &name) {
-                        look.observation.add_fresh(&name).await;
+                    look.fleet.add(&name, session, host);
+                    if may_be_set_up && needs_keys(&self.view(&look.fleet), &name) {
+                        look.fleet.add_fresh(&name).await;
                     } else {
                         look.looked_at.insert(name, at);
                     }
                 }
-                Err(Unobserved::Fresh(_)) if may_be_set_up => look.observation.add_fresh(&name).await,
+                Err(Unobserved::Fresh(_)) if may_be_set_up => look.fleet.add_fresh(&name).await,
                 Err(Unobserved::Busy(owner)) => busy.push((name, owner)),
                 Err(why) => drop(look.missed.insert(name, why)),
             }
@@ -122,44 +122,42 @@ impl<'a> Run<'a> {
     /// Tries again to reach the hosts that did not answer. Each may take as long as `limit`.
     pub(crate) async fn look_for_missing(
         &self,
-        observation: &mut Observation,
+        fleet: &mut Fleet,
         limit: Option<Duration>,
         lock: bool,
     ) -> Result<(), Failure> {
-        let nodes = self.nodes(|name| !observation.hosts.contains_key(name));
+        let nodes = self.nodes(|name| !fleet.hosts.contains_key(name));
         let options = fleet::Options { connect_timeout: limit, ..self.fleet_options() };
-        let mut look = Readings { observation: std::mem::take(observation), ..Readings::default() };
+        let mut look = Readings { fleet: std::mem::take(fleet), ..Readings::default() };
         let busy = self.look_at(&nodes, &options, lock, &mut look).await;
-        *observation = look.observation;
+        *fleet = look.fleet;
         busy?;
-        observation.unreachable.retain(|name, _| !observation.hosts.contains_key(name));
-        observation
-            .unreachable
-            .extend(look.missed.into_iter().map(|(name, why)| (name.clone(), why.fault(&name))));
+        fleet.unreachable.retain(|name, _| !fleet.hosts.contains_key(name));
+        fleet.unreachable.extend(look.missed.into_iter().map(|(name, why)| (name.clone(), why.fault(&name))));
         Ok(())
     }
 
     /// Reads the state of all connected hosts again.
-    pub(crate) async fn look_again(&self, observation: &mut Observation) {
-        self.look_again_at(observation, |_| true).await;
+    pub(crate) async fn look_again(&self, fleet: &mut Fleet) {
+        self.look_again_at(fleet, |_| true).await;
     }
 
     /// The same, but does not wait longer than `limit` for any host.
-    pub(crate) async fn look_again_within(&self, observation: &mut Observation, limit: Duration) {
-        let surveys = observation.sessions.iter().map(|(name, session)| async move {
+    pub(crate) async fn look_again_within(&self, fleet: &mut Fleet, limit: Duration) {
+        let surveys = fleet.sessions.iter().map(|(name, session)| async move {
             let host = tokio::time::timeout(limit, self.survey_again(name, session)).await;
             (name.clone(), host.unwrap_or(Err(Unobserved::Away(Fault::new(name, "it does not answer")))))
         });
         let seen = join_all(surveys).await;
-        take_up(observation, seen);
+        take_up(fleet, seen);
     }
 
-    async fn look_again_at(&self, observation: &mut Observation, which: impl Fn(&NodeName) -> bool) {
-        let sessions = observation.sessions.iter().filter(|(name, _)| which(name));
+    async fn look_again_at(&self, fleet: &mut Fleet, which: impl Fn(&NodeName) -> bool) {
+        let sessions = fleet.sessions.iter().filter(|(name, _)| which(name));
         let surveys = sessions
             .map(|(name, session)| async move { (name.clone(), self.survey_again(name, session).await) });
         let seen = join_all(surveys).await;
-        take_up(observation, seen);
+        take_up(fleet, seen);
     }
 
     async fn survey_again(&self, name: &NodeName, session: &HostSession) -> Result<Host, Unobserved> {
@@ -268,16 +266,16 @@ impl<'a> Run<'a> {
 }
 
 /// Notes the state of hosts, or why it is not known.
-fn take_up(observation: &mut Observation, seen: Vec<(NodeName, Result<Host, Unobserved>)>) {
+fn take_up(fleet: &mut Fleet, seen: Vec<(NodeName, Result<Host, Unobserved>)>) {
     for (name, host) in seen {
         match host {
             Ok(host) => {
-                observation.obstacles.remove(&name);
-                observation.hosts.insert(name, host);
+                fleet.obstacles.remove(&name);
+                fleet.hosts.insert(name, host);
             }
             Err(missed) => {
-                observation.miss(&name, missed.obstacle());
-                observation.unreachable.insert(name.clone(), missed.fault(&name));
+                fleet.miss(&name, missed.obstacle());
+                fleet.unreachable.insert(name.clone(), missed.fault(&name));
             }
         }
     }

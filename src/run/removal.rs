@@ -4,10 +4,11 @@ use skep_engine::Engine;
 use skep_event::{Command, Event};
 use skep_inventory::edit::remove_node;
 use skep_inventory::model::{Inventory, Node, NodeName};
-use skep_plan::cluster::{Finding, View, join};
+use skep_plan::cluster::{ClusterView, Finding, join};
 use skep_plan::plan::swarm::removal::{self, LabelsAfter};
 use skep_plan::plan::{Plan, backup, desire, firewall, floating, purge};
 
+use crate::run::execute;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes, load};
 use crate::run::inventory_change::{InventoryChange, push_advice};
@@ -39,7 +40,7 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     let leaving = removal::with_labels(&flow.view(), nodes, LabelsAfter::Forgotten);
     let is_done = removal.carry_out(&mut flow, leaving, &edit.inventory).await;
     if is_done {
-        flow.run.remember(&flow.observation, &edit.inventory, edit.file_state().as_ref()).await;
+        flow.run.remember(&flow.fleet, &edit.inventory, edit.file_state().as_ref()).await;
     }
     let code = flow.end().await;
     if !is_done {
@@ -70,7 +71,7 @@ impl Removal<'_> {
             return Err(Failure::usage("the inventory would have no node left").help(help));
         }
         let mut flow = self.open(common, inventory).await?;
-        let holds = flow.ask_manager(Engine::holdings).await?.unwrap_or_default();
+        let holds = flow.connections().ask_manager(Engine::holdings).await?.unwrap_or_default();
         let leaving = removal::of_all(&flow.view(), holds);
         let after = Inventory { nodes: Vec::new(), serve: None, ..inventory.clone() };
         let is_done = self.carry_out(&mut flow, leaving, &after).await;
@@ -105,15 +106,15 @@ impl Removal<'_> {
 
     /// Plans, asks and executes. `after` is the inventory without the nodes. Returns whether all is done.
     async fn carry_out(&self, flow: &mut Workflow<'_>, leaving: Plan, after: &Inventory) -> bool {
-        let serve = serve_setup::removal(flow, after, self.nodes).await;
-        flow.make(DO_THIS, |view| self.whole_plan(view, leaving, serve)).await;
+        let serve = serve_setup::removal(flow.connections(), after, self.nodes).await;
+        execute::if_agreed(flow, DO_THIS, |view| self.whole_plan(view, leaving, serve)).await;
         if self.remains == Remains::Foreign {
             self.finish_purge(flow).await;
         }
         flow.is_well()
     }
 
-    fn whole_plan(&self, view: &View<'_>, leaving: Plan, serve: Plan) -> Plan {
+    fn whole_plan(&self, view: &ClusterView<'_>, leaving: Plan, serve: Plan) -> Plan {
         let nodes = self.nodes;
         let purge = match self.remains {
             Remains::All => Plan::default(),
@@ -137,9 +138,7 @@ impl Removal<'_> {
 
     /// Checks that nothing is left. Then it ends the sessions, because a further request would send the agent again.
     async fn finish_purge(&self, flow: &mut Workflow<'_>) {
-        if self.nodes.iter().any(|node| flow.observation.unreachable.contains_key(node))
-            && !flow.observation.busy
-        {
+        if self.nodes.iter().any(|node| flow.fleet.unreachable.contains_key(node)) && !flow.fleet.busy {
             flow.code = Some(exit::UNREACHABLE);
         }
         if !flow.is_well() {
@@ -153,7 +152,7 @@ impl Removal<'_> {
             flow.code = Some(exit::FAILED);
         }
         for node in self.nodes {
-            if let Some(session) = flow.observation.sessions.remove(node) {
+            if let Some(session) = flow.fleet.sessions.remove(node) {
                 session.finish().await;
             }
         }

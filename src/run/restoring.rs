@@ -3,33 +3,39 @@
 use std::time::Duration;
 
 use skep_base::words::list;
-use skep_docker::{Node, Task};
+use skep_docker::Availability;
+use skep_docker::MemberState;
+use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::Manager;
 use skep_plan::cluster::{Finding, restoring, waits};
 use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::rescue;
-use skep_stack::plan::Observed;
 use skep_view::report::{Level, finding};
 use skep_volumes::{Repositories, old_labels};
 
+use crate::run::connections::Connections;
+use crate::run::execute;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Caller;
+use crate::run::settle;
 use crate::run::stack::Stacks;
 use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::Workflow;
 
 /// Whether this run finishes a restore. One with `--limit` deploys no stacks, and `skep serve` reads no backups.
-pub(super) fn is_due(flow: &Workflow<'_>) -> bool {
-    let common = flow.run.common;
-    common.caller == Caller::User && common.limit.is_empty() && restoring::backup_time(&flow.view()).is_some()
+pub(super) fn is_due(connections: Connections<'_>) -> bool {
+    let common = connections.run.common;
+    common.caller == Caller::User
+        && common.limit.is_empty()
+        && restoring::backup_time(&connections.view()).is_some()
 }
 
 /// Leaves out the tasks of the members that have not come back. They ran at the time of the backup, and seem to run until
 /// the swarm has given their member up.
-pub(super) fn drop_tasks_of_backup(swarm: &mut Observed) {
-    let back = Vec::from_iter(swarm.nodes.iter().map(Node).filter(|member| member.state() == "ready"));
-    swarm.tasks.retain(|task| back.iter().any(|member| Task(task).is_on(*member)));
+pub(super) fn drop_tasks_of_backup(swarm: &mut SwarmSnapshot) {
+    let back = Vec::from_iter(swarm.members.iter().filter(|member| member.state() == MemberState::Ready));
+    swarm.tasks.retain(|task| back.iter().any(|member| task.is_on(member)));
 }
 
 /// Takes the labels of volumes from the members that do not have their data. Returns whether that is done.
@@ -37,14 +43,14 @@ pub(super) async fn correct_labels(flow: &mut Workflow<'_>) -> bool {
     // Until the swarm has given a lost member up, its tasks seem to run.
     let knows_all =
         |flow: &Workflow<'_>| flow.view().membership().records().all(|record| record.state != "unknown");
-    flow.look_until(waits::START, Duration::from_secs(2), knows_all).await;
+    settle::look_until(flow, waits::START, Duration::from_secs(2), knows_all).await;
     let Some(via) = flow.view().manager() else { return false };
-    let catalog = catalog::read(flow, History::Whole).await;
+    let catalog = catalog::read(flow.connections(), History::Whole).await;
     let names = flow.run.inventory.nodes.iter().map(|node| &node.name);
     let unread = Vec::from_iter(names.filter(|node| !catalog.states.contains_key(node)));
     let plan = match &catalog.repositories {
         // The catalog has no error for a swarm that was not read.
-        _ if catalog.swarm.nodes.is_empty() => return false,
+        _ if catalog.swarm.members.is_empty() => return false,
         Repositories::Failed(fault) if !unread.is_empty() => {
             let message =
                 format!("{} may have newer data, but the backups cannot be read: {fault}", list(&unread));
@@ -55,7 +61,7 @@ pub(super) async fn correct_labels(flow: &mut Workflow<'_>) -> bool {
     if plan == Plan::default() {
         return true;
     }
-    let is_done = flow.make_unasked(plan).await;
+    let is_done = execute::unasked(flow, plan).await;
     flow.look_again().await;
     is_done
 }
@@ -64,7 +70,7 @@ pub(super) async fn correct_labels(flow: &mut Workflow<'_>) -> bool {
 pub(super) async fn release(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
     flow.look_again().await;
     let plan = rescue::end_restore(&flow.view());
-    if flow.run.stop.is_asked() || !flow.make_unasked(plan).await {
+    if flow.run.stop.is_asked() || !execute::unasked(flow, plan).await {
         return false;
     }
     flow.look_again().await;
@@ -76,7 +82,7 @@ pub(super) fn report_unfinished(flow: &mut Workflow<'_>) {
     let Some(unfinished) = restoring::unfinished(&flow.view()) else { return };
     let printer = flow.run.common.printer();
     let style = printer.stderr();
-    if !is_due(flow) {
+    if !is_due(flow.connections()) {
         return flow.run.note(&finding(Level::Warning, &unfinished, style));
     }
     let help = "fix what is reported above, and run `skep up`. To start a stack as it is in the backup, take it out of \
@@ -86,13 +92,16 @@ pub(super) fn report_unfinished(flow: &mut Workflow<'_>) {
 }
 
 /// The swarm as it will be after its restore. None unless a restore has paused all its members.
-pub(super) async fn as_released(manager: &Manager, swarm: &Observed) -> Result<Option<Observed>, Failure> {
-    if swarm.nodes.iter().any(|member| Node(member).takes_tasks()) || !manager.api().is_restoring().await? {
+pub(super) async fn as_released(
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+) -> Result<Option<SwarmSnapshot>, Failure> {
+    if swarm.members.iter().any(|member| member.takes_tasks()) || !manager.api().is_restoring().await? {
         return Ok(None);
     }
     let mut released = swarm.clone();
-    for member in released.nodes.iter_mut().filter(|member| Node(member).is_paused()) {
-        Node::set_availability(member, "active");
+    for member in released.members.iter_mut().filter(|member| member.is_paused()) {
+        member.set_availability(Availability::Active);
     }
     Ok(Some(released))
 }

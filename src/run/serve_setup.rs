@@ -17,7 +17,9 @@ use skep_plan::plan::{Action, Plan, Step};
 pub(crate) use instructions::{Instructions, SecretIs, page_address};
 
 use super::options::Caller;
-use super::workflow::{DO_THIS, Workflow};
+use super::workflow::Workflow;
+use crate::run::connections::Connections;
+use crate::run::execute;
 
 /// What the hosts have, and the plan that follows from it.
 #[derive(Default)]
@@ -27,39 +29,38 @@ struct Setup {
 }
 
 /// Plans what is missing, or has to go. None if nothing is. `skep serve` never changes itself.
-pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<Plan> {
-    Some(Setup::for_up(flow).await.plan).filter(|plan| *plan != Plan::default())
+pub(crate) async fn plan(connections: Connections<'_>) -> Option<Plan> {
+    Some(Setup::for_up(connections).await.plan).filter(|plan| *plan != Plan::default())
 }
 
 /// The serving nodes for which this computer has no skep. `skep up` installs `skep serve` last, but the user should
 /// know this before the first change.
-pub(super) async fn missing_programs(flow: &Workflow<'_>) -> Vec<Finding> {
-    let Workflow { run, observation, .. } = flow;
+pub(super) async fn missing_programs(connections: Connections<'_>) -> Vec<Finding> {
+    let Connections { run, fleet, .. } = connections;
     let mut programs = Programs::new(run.common.agent_dir.as_deref());
-    let missing = libraries(flow, run.inventory).await.into_iter().filter_map(|(node, library)| {
-        let machine = &observation.hosts.get(&node)?.facts.kernel.machine;
+    let missing = libraries(connections, run.inventory).await.into_iter().filter_map(|(node, library)| {
+        let machine = &fleet.hosts.get(&node)?.facts.kernel.machine;
         Some(serve::problem(&node, programs.for_node(&node, machine, library).err()?))
     });
     missing.collect()
 }
 
 /// The serving nodes on which this run may install `skep serve`, each with its C library.
-async fn libraries(flow: &Workflow<'_>, inventory: &Inventory) -> Vec<(NodeName, Option<Glibc>)> {
-    let Workflow { run, observation, .. } = flow;
+async fn libraries(connections: Connections<'_>, inventory: &Inventory) -> Vec<(NodeName, Option<Glibc>)> {
+    let Connections { run, fleet, .. } = connections;
     let on = inventory.serve.iter().flat_map(|serve| &serve.policy.on);
     let on = on.filter(|node| run.common.caller == Caller::User && run.choices.includes(node));
-    let sessions = on.filter_map(|node| observation.sessions.get_key_value(node));
+    let sessions = on.filter_map(|node| fleet.sessions.get_key_value(node));
     join_all(sessions.map(async |(node, session)| (node.clone(), Glibc::of(session).await))).await
 }
 
 /// Installs what is missing. Returns whether all is as the inventory wants it.
 pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
-    let setup = Setup::for_up(flow).await;
-    let (plan, before) = (&flow.check(setup.plan.clone()).await, flow.accounts.clone());
-    let went_well = setup.plan == Plan::default()
-        || (flow.agree(DO_THIS, plan) && flow.execute(plan).await && plan.problems.is_empty());
+    let setup = Setup::for_up(flow.connections()).await;
+    let before = flow.accounts.clone();
+    let went_well = setup.plan == Plan::default() || execute::whole(flow, setup.plan.clone()).await;
     // Also after a failure or Ctrl-C, because the next run no longer takes an installation for new.
-    setup.advise(flow, &installs_done(plan, &before, &flow.accounts)).await;
+    setup.advise(flow.connections(), &installs_done(&setup.plan, &before, &flow.accounts)).await;
     went_well
 }
 
@@ -81,14 +82,14 @@ fn installs_done<'p>(
 
 /// The steps for hosts that leave the inventory: they lose the login, and `skep serve` stops looking for them.
 /// `after` is the inventory without them. Nothing here keeps a host from leaving, so there are only warnings.
-pub(super) async fn removal(flow: &Workflow<'_>, after: &Inventory, nodes: &[NodeName]) -> Plan {
+pub(super) async fn removal(connections: Connections<'_>, after: &Inventory, nodes: &[NodeName]) -> Plan {
     let Setup { installed, mut plan } =
-        Setup::of(flow, after, nodes.iter().cloned().collect(), Others::LearnNodes).await;
+        Setup::of(connections, after, nodes.iter().cloned().collect(), Others::LearnNodes).await;
     let problems = std::mem::take(&mut plan.problems);
     plan.warn(problems);
     // If a serving node answers, the plan knows of these hosts already.
     if Rights::of(after).is_some() && installed.values().all(|has| has.nodes.is_empty()) {
-        let known = KnownNode::all(flow.run.inventory);
+        let known = KnownNode::all(connections.run.inventory);
         let off =
             known.iter().filter(|host| nodes.contains(&host.name) && !installed.contains_key(&host.name));
         plan.warn(off.map(serve::login_stays));
@@ -105,32 +106,32 @@ enum Others {
 }
 
 impl Setup {
-    async fn for_up(flow: &Workflow<'_>) -> Self {
-        let chosen = flow.view().chosen().map(|node| node.name.clone()).collect();
+    async fn for_up(connections: Connections<'_>) -> Self {
+        let chosen = connections.view().chosen().map(|node| node.name.clone()).collect();
         // `skep node` limits its run by itself. The user's own `--limit` is strict.
-        let others = if matches!(flow.run.command, Command::Up | Command::Plan) {
+        let others = if matches!(connections.run.command, Command::Up | Command::Plan) {
             Others::Stay
         } else {
             Others::LearnNodes
         };
-        Self::of(flow, flow.run.inventory, chosen, others).await
+        Self::of(connections, connections.run.inventory, chosen, others).await
     }
 
     async fn of(
-        flow: &Workflow<'_>,
+        connections: Connections<'_>,
         inventory: &Inventory,
         chosen: BTreeSet<NodeName>,
         others: Others,
     ) -> Self {
-        let Workflow { run, observation, .. } = flow;
+        let Connections { run, fleet, .. } = connections;
         if run.common.caller != Caller::User
-            || (inventory.serve.is_none() && !observation.hosts.values().any(serve::is_on))
+            || (inventory.serve.is_none() && !fleet.hosts.values().any(serve::is_on))
         {
             return Self::default();
         }
-        let looks = observation.sessions.iter().map(async |(name, session)| (name, installed(session).await));
+        let looks = fleet.sessions.iter().map(async |(name, session)| (name, installed(session).await));
         let (mut installed, mut faults) = (BTreeMap::new(), Vec::new());
-        let (looks, libraries) = join(join_all(looks), libraries(flow, inventory)).await;
+        let (looks, libraries) = join(join_all(looks), libraries(connections, inventory)).await;
         for (name, look) in looks {
             match look {
                 Ok(has) => drop(installed.insert(name.clone(), has)),
@@ -142,7 +143,7 @@ impl Setup {
         if let Some(mut sources) = FileSources::of(inventory, run.common.agent_dir.as_deref()) {
             sources.libraries.extend(libraries.into_iter().filter_map(|(node, has)| Some((node, has?))));
             for node in installed.keys().filter(|node| inventory.node(node).is_some()) {
-                let added = add_wanted(flow, &mut input, &mut sources, node, others).await;
+                let added = add_wanted(connections, &mut input, &mut sources, node, others).await;
                 faults.extend(added.err().map(|fault| (node.clone(), fault)));
             }
         }
@@ -152,8 +153,8 @@ impl Setup {
     }
 
     /// Prints what the user has to do next, and where a new page is.
-    async fn advise(&self, flow: &Workflow<'_>, installs: &[(&NodeName, Vec<String>)]) {
-        let Workflow { run, observation, .. } = flow;
+    async fn advise(&self, connections: Connections<'_>, installs: &[(&NodeName, Vec<String>)]) {
+        let Connections { run, fleet, .. } = connections;
         let Some(policy) = run.inventory.serve.as_ref().map(|serve| &serve.policy) else { return };
         let is_new = self.installed.values().all(|has| !has.is_complete);
         let knows_server = self.installed.values().any(|has| has.sums.contains_key("git_hosts"));
@@ -161,7 +162,7 @@ impl Setup {
             Some(_) => is_new || !knows_server,
             None => is_new && (policy.repository.is_some() || !policy.images.is_empty()),
         };
-        let first = installs.first().and_then(|(node, _)| observation.sessions.get(*node));
+        let first = installs.first().and_then(|(node, _)| fleet.sessions.get(*node));
         if let Some(session) = first.filter(|_| follows_now) {
             let secret = if run.common.printer().live() { SecretIs::Shown } else { SecretIs::Hidden };
             if let Ok(settings) = Instructions::read(run.inventory, session, secret).await {
@@ -182,13 +183,13 @@ impl Setup {
 
 /// Adds what one node should get from this computer.
 async fn add_wanted(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     input: &mut ServeInput<'_>,
     sources: &mut FileSources<'_>,
     node: &NodeName,
     others: Others,
 ) -> Result<(), Fault> {
-    let Some(host) = flow.observation.hosts.get(node) else { return Ok(()) };
+    let Some(host) = connections.fleet.hosts.get(node) else { return Ok(()) };
     let (machine, is_chosen) = (&host.facts.kernel.machine, input.chosen.contains(node));
     if is_chosen && needs_agents(input.inventory) {
         let agent = sources.agents()?.get(machine);
@@ -200,8 +201,9 @@ async fn add_wanted(
     let mut files = sources.about_nodes(input.installed);
     let knows_nodes = !input.installed[node].nodes.is_empty() && Rights::of(input.inventory).is_some();
     if is_chosen {
-        files
-            .extend(sources.files(node, machine, &membership::ours(&flow.view()).unwrap_or_default()).await?);
+        files.extend(
+            sources.files(node, machine, &membership::ours(&connections.view()).unwrap_or_default()).await?,
+        );
     }
     if is_chosen || (others == Others::LearnNodes && knows_nodes) {
         input.files.insert(node.clone(), files);

@@ -6,7 +6,7 @@ use skep_event::Event;
 use skep_exec::apply::any_failed;
 use skep_plan::cluster::health::Health;
 use skep_plan::cluster::quorum::{self, quorum};
-use skep_plan::cluster::{Finding, View, membership, waits};
+use skep_plan::cluster::{ClusterView, Finding, membership, waits};
 use skep_plan::plan::swarm::refusal::rivals;
 use skep_plan::plan::{self, Plan};
 use skep_plan::rules::nfs;
@@ -27,117 +27,121 @@ pub(super) struct Differences {
     pub(super) aside: Vec<Finding>,
 }
 
-impl Workflow<'_> {
-    /// Waits until a manager answers for the swarm.
-    pub(super) async fn await_leader(&mut self) {
-        self.look_until(waits::START, SECOND, |flow| flow.view().manager().is_some()).await;
-    }
+/// Waits until a manager answers for the swarm.
+pub(super) async fn await_leader(flow: &mut Workflow<'_>) {
+    look_until(flow, waits::START, SECOND, |flow| flow.view().manager().is_some()).await;
+}
 
-    /// Waits until the members that have started again have found each other.
-    pub(super) async fn await_members(&mut self) {
-        let is_over = |flow: &Self| flow.view().membership().unsettled_nodes().is_empty();
-        self.look_until(waits::START, SECOND, is_over).await;
-    }
+/// Waits until the members that have started again have found each other.
+pub(super) async fn await_members(flow: &mut Workflow<'_>) {
+    let is_over = |flow: &Workflow<'_>| flow.view().membership().unsettled_nodes().is_empty();
+    look_until(flow, waits::START, SECOND, is_over).await;
+}
 
-    /// Waits while a manager still leads a swarm that may have no quorum. It notices after a while that others are lost,
-    /// and until then answers as if they were there.
-    pub(super) async fn await_certainty(&mut self) {
-        let is_certain = |view: &View<'_>| {
-            let answer = membership::managers(view).into_iter().filter(|name| view.hosts.contains_key(name));
-            let managers = Health::of(view).managers;
-            view.manager().is_none() || (managers.decide() && answer.count() >= quorum(managers.total))
-        };
-        self.look_until(waits::NOTICE, 2 * SECOND, |flow| is_certain(&flow.view())).await;
-    }
+/// Waits while a manager still leads a swarm that may have no quorum. It notices after a while that others are lost,
+/// and until then answers as if they were there.
+pub(super) async fn await_certainty(flow: &mut Workflow<'_>) {
+    let is_certain = |view: &ClusterView<'_>| {
+        let answer = membership::managers(view).into_iter().filter(|name| view.hosts.contains_key(name));
+        let managers = Health::of(view).managers;
+        view.manager().is_none() || (managers.decide() && answer.count() >= quorum(managers.total))
+    };
+    look_until(flow, waits::NOTICE, 2 * SECOND, |flow| is_certain(&flow.view())).await;
+}
 
-    /// Waits until a rescued swarm has given up the members that other machines replace. Until then they may be on.
-    pub(super) async fn await_lost_members(&mut self) {
-        let is_clear = |flow: &Self| rivals(flow.view().membership()).is_empty();
-        self.look_until(waits::START, 2 * SECOND, is_clear).await;
-    }
+/// Waits until a rescued swarm has given up the members that other machines replace. Until then they may be on.
+pub(super) async fn await_lost_members(flow: &mut Workflow<'_>) {
+    let is_clear = |flow: &Workflow<'_>| rivals(flow.view().membership()).is_empty();
+    look_until(flow, waits::START, 2 * SECOND, is_clear).await;
+}
 
-    /// Makes the plan of `up`. If there are problems while the swarm has not settled, for example after a run that was
-    /// killed, this waits for a while.
-    pub(super) async fn plan_at_rest(&mut self) -> Plan {
-        let (mut plan, mut is_first) = (Plan::default(), true);
-        let is_at_rest = |flow: &Self| {
-            let view = flow.view();
-            plan = plan::make(&view);
-            let (membership, nodes) = (view.membership(), view.membership().unsettled_nodes());
-            // While a role is changing, it looks like a role whose change has failed.
-            let is_fine = plan.problems.is_empty() && plan.refusals.is_empty() && !membership.is_unsettled();
-            if is_fine
-                || nodes.is_empty()
-                || membership.is_explained()
-                || membership.lost_state(&view).is_some()
-                || flow.run.stop.is_asked()
-            {
-                return true;
-            }
-            for node in nodes.into_iter().filter(|_| is_first) {
-                (flow.run.sink)(Event::Retrying { node, cause: "its swarm has not settled yet".to_owned() });
-            }
-            is_first = false;
-            false
-        };
-        self.look_until(waits::HEARTBEATS, SECOND, is_at_rest).await;
-        plan
-    }
-
-    pub(super) async fn look_until(
-        &mut self,
-        limit: Duration,
-        pause: Duration,
-        mut is_over: impl FnMut(&Self) -> bool,
-    ) {
-        let deadline = Instant::now() + limit;
-        while !is_over(self) && !self.run.stop.is_asked() && Instant::now() < deadline {
-            sleep(pause).await;
-            self.look_again().await;
+/// Makes the plan of `up`. If there are problems while the swarm has not settled, for example after a run that was
+/// killed, this waits for a while.
+pub(super) async fn plan_at_rest(flow: &mut Workflow<'_>) -> Plan {
+    let (mut plan, mut is_first) = (Plan::default(), true);
+    let is_at_rest = |flow: &Workflow<'_>| {
+        let view = flow.view();
+        plan = plan::make(&view);
+        let (membership, nodes) = (view.membership(), view.membership().unsettled_nodes());
+        // While a role is changing, it looks like a role whose change has failed.
+        let is_fine = plan.problems.is_empty() && plan.refusals.is_empty() && !membership.is_unsettled();
+        if is_fine
+            || nodes.is_empty()
+            || membership.is_explained()
+            || membership.lost_state(&view).is_some()
+            || flow.run.stop.is_asked()
+        {
+            return true;
         }
-    }
+        for node in nodes.into_iter().filter(|_| is_first) {
+            (flow.run.sink)(Event::Retrying { node, cause: "its swarm has not settled yet".to_owned() });
+        }
+        is_first = false;
+        false
+    };
+    look_until(flow, waits::HEARTBEATS, SECOND, is_at_rest).await;
+    plan
+}
 
-    /// Reads the state again after changes, until the swarm has settled. Notes what is still not as planned, and
-    /// returns whether the swarm is whole.
-    pub(super) async fn verify(&mut self, differences: impl Fn(&Self) -> Differences) -> bool {
-        if self.run.stop.is_asked() {
-            return false;
-        }
-        let Differences { lasting, mut passing, aside } = self.settled_differences(differences).await;
-        passing.extend(joined::findings(&self.run, &mut self.observation).await);
-        for (node, host) in self.view().seen().filter(|(node, _)| self.run.choices.includes(&node.name)) {
-            passing.extend(plan::shares::judge(self.run.inventory, node, host, nfs::stale_mounts));
-        }
-        if any_failed(&self.accounts) {
-            passing.extend(quorum::left_even(self.view().membership().managers()));
-        }
-        // The plan has already shown what cannot be done, and the summary will show which nodes failed.
-        if (!any_failed(&self.accounts) && lasting.is_empty() && aside.is_empty()) || !passing.is_empty() {
-            (self.run.sink)(Event::Verified { findings: passing.clone() });
-        }
-        let is_whole = lasting.is_empty() && passing.is_empty();
-        self.findings = [aside, lasting, passing].concat();
-        is_whole
+pub(super) async fn look_until(
+    flow: &mut Workflow<'_>,
+    limit: Duration,
+    pause: Duration,
+    mut is_over: impl FnMut(&Workflow<'_>) -> bool,
+) {
+    let deadline = Instant::now() + limit;
+    while !is_over(flow) && !flow.run.stop.is_asked() && Instant::now() < deadline {
+        sleep(pause).await;
+        flow.look_again().await;
     }
+}
 
-    async fn settled_differences(&mut self, differences: impl Fn(&Self) -> Differences) -> Differences {
-        let changed = !self.accounts.is_empty();
-        let deadline = Instant::now() + if changed { waits::NOTICE } else { waits::HEARTBEATS };
-        let (mut pause, mut look_again) = (SECOND / 4, changed);
-        loop {
-            if look_again {
-                self.look_again().await;
-            }
-            let (differences, view) = (differences(self), self.view());
-            // Managers need a while to notice hosts that have just booted, even if this run did not reboot them.
-            let may_change = changed || !view.membership().unsettled_nodes().is_empty();
-            let is_lost = view.membership().lost_state(&view).is_some() || view.membership().is_explained();
-            look_again = may_change && !is_lost;
-            if differences.passing.is_empty() || !look_again || Instant::now() + pause > deadline {
-                return differences;
-            }
-            sleep(pause).await;
-            pause = (pause * 2).min(4 * SECOND);
+/// Reads the state again after changes, until the swarm has settled. Notes what is still not as planned, and
+/// returns whether the swarm is whole.
+pub(super) async fn verify(
+    flow: &mut Workflow<'_>,
+    differences: impl Fn(&Workflow<'_>) -> Differences,
+) -> bool {
+    if flow.run.stop.is_asked() {
+        return false;
+    }
+    let Differences { lasting, mut passing, aside } = settled_differences(flow, differences).await;
+    passing.extend(joined::findings(&flow.run, &mut flow.fleet).await);
+    for (node, host) in flow.view().seen().filter(|(node, _)| flow.run.choices.includes(&node.name)) {
+        passing.extend(plan::shares::judge(flow.run.inventory, node, host, nfs::stale_mounts));
+    }
+    if any_failed(&flow.accounts) {
+        passing.extend(quorum::left_even(flow.view().membership().managers()));
+    }
+    // The plan has already shown what cannot be done, and the summary will show which nodes failed.
+    if (!any_failed(&flow.accounts) && lasting.is_empty() && aside.is_empty()) || !passing.is_empty() {
+        (flow.run.sink)(Event::Verified { findings: passing.clone() });
+    }
+    let is_whole = lasting.is_empty() && passing.is_empty();
+    flow.findings = [aside, lasting, passing].concat();
+    is_whole
+}
+
+async fn settled_differences(
+    flow: &mut Workflow<'_>,
+    differences: impl Fn(&Workflow<'_>) -> Differences,
+) -> Differences {
+    let changed = !flow.accounts.is_empty();
+    let deadline = Instant::now() + if changed { waits::NOTICE } else { waits::HEARTBEATS };
+    let (mut pause, mut look_again) = (SECOND / 4, changed);
+    loop {
+        if look_again {
+            flow.look_again().await;
         }
+        let (differences, view) = (differences(flow), flow.view());
+        // Managers need a while to notice hosts that have just booted, even if this run did not reboot them.
+        let may_change = changed || !view.membership().unsettled_nodes().is_empty();
+        let is_lost = view.membership().lost_state(&view).is_some() || view.membership().is_explained();
+        look_again = may_change && !is_lost;
+        if differences.passing.is_empty() || !look_again || Instant::now() + pause > deadline {
+            return differences;
+        }
+        sleep(pause).await;
+        pause = (pause * 2).min(4 * SECOND);
     }
 }

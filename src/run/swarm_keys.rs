@@ -14,6 +14,9 @@ use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::plan::swarm::secrets;
 use skep_ssh::Question;
 
+use crate::run::Run;
+use crate::run::connections::Connections;
+use crate::run::execute;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
@@ -32,15 +35,17 @@ pub(crate) enum Lock {
 pub(crate) async fn lock(common: &Common, wanted: Lock) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmLock, &[]).await?;
-    let is_done = flow
-        .make(DO_THIS, |view| match wanted {
-            Lock::On => secrets::lock(view, true),
-            Lock::Off => secrets::lock(view, false),
-            Lock::NewKey => secrets::new_unlock_key(view),
-        })
-        .await;
-    let key =
-        if is_done && wanted != Lock::Off { flow.ask_manager(Engine::unlock_key).await } else { Ok(None) };
+    let is_done = execute::if_agreed(&mut flow, DO_THIS, |view| match wanted {
+        Lock::On => secrets::lock(view, true),
+        Lock::Off => secrets::lock(view, false),
+        Lock::NewKey => secrets::new_unlock_key(view),
+    })
+    .await;
+    let key = if is_done && wanted != Lock::Off {
+        flow.connections().ask_manager(Engine::unlock_key).await
+    } else {
+        Ok(None)
+    };
     let code = flow.end().await;
     if let Some(key) = key.map_err(Failure::failed)?.flatten() {
         show(common, &key);
@@ -65,7 +70,7 @@ fn show(common: &Common, key: &SecretString) {
 pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmUnlock, &[]).await?;
-    let unlocked = unlock_managers(&flow).await?;
+    let unlocked = unlock_managers(flow.connections()).await?;
     let view = flow.view();
     let is_unread = |name: &NodeName| matches!(view.membership().standing(name), NodeStanding::Unknown(_));
     let unread = Vec::from_iter(inventory.managers().map(|node| node.name.clone()).filter(is_unread));
@@ -91,24 +96,27 @@ pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
 }
 
 /// Gives all locked managers their key, and returns their names. Asks for the key only if a manager is locked.
-pub(crate) async fn unlock_managers(flow: &Workflow<'_>) -> Result<Vec<NodeName>, Failure> {
-    match locked(flow).is_empty() {
+pub(crate) async fn unlock_managers(connections: Connections<'_>) -> Result<Vec<NodeName>, Failure> {
+    match locked(connections).is_empty() {
         true => Ok(Vec::new()),
-        false => unlock_with(flow, &read_key(flow).await?).await,
+        false => unlock_with(connections, &read_key(connections.run).await?).await,
     }
 }
 
-fn locked(flow: &Workflow<'_>) -> Vec<NodeName> {
-    let standings = flow.view().membership().standings.clone().into_iter();
+fn locked(connections: Connections<'_>) -> Vec<NodeName> {
+    let standings = connections.view().membership().standings.clone().into_iter();
     let locked = standings.filter(|(_, standing)| *standing == NodeStanding::Locked);
-    locked.map(|(name, _)| name).filter(|name| flow.run.choices.includes(name)).collect()
+    locked.map(|(name, _)| name).filter(|name| connections.run.choices.includes(name)).collect()
 }
 
 /// The same with a key that skep has already.
-pub(crate) async fn unlock_with(flow: &Workflow<'_>, key: &SecretString) -> Result<Vec<NodeName>, Failure> {
-    let locked = locked(flow);
+pub(crate) async fn unlock_with(
+    connections: Connections<'_>,
+    key: &SecretString,
+) -> Result<Vec<NodeName>, Failure> {
+    let locked = locked(connections);
     // A manager answers only when the swarm has a leader, which may need the others.
-    let sessions = &flow.observation.sessions;
+    let sessions = &connections.fleet.sessions;
     let unlock = |node| apply::ask_engine(sessions, node, async |engine| engine.unlock(key).await);
     let Some(fault) = join_all(locked.iter().map(unlock)).await.into_iter().find_map(Result::err) else {
         return Ok(locked);
@@ -118,13 +126,13 @@ pub(crate) async fn unlock_with(flow: &Workflow<'_>, key: &SecretString) -> Resu
 }
 
 /// Reads the key from the terminal, or finds it in standard input.
-pub(crate) async fn read_key(flow: &Workflow<'_>) -> Result<SecretString, Failure> {
+pub(crate) async fn read_key(run: &Run<'_>) -> Result<SecretString, Failure> {
     let missing = |words: &str| {
         Failure::usage(words)
             .help("the key begins with SWMKEY-1-; without a terminal, add `<KEYFILE` to the command")
     };
     let key = if std::io::stdin().is_terminal() {
-        let asks = ask::secret(flow.run.common, &flow.run.reporter);
+        let asks = ask::secret(run.common, &run.reporter);
         let asks = asks.ok_or_else(|| missing("cannot ask for the unlock key with `--json` or `--quiet`"))?;
         let typed = asks(Question { prompt: "Unlock key of the swarm: ".to_owned(), echo: false }).await;
         typed.and_then(|typed| find_key(typed.expose_secret().as_bytes()))

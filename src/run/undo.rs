@@ -7,9 +7,12 @@ use skep_inventory::model::Inventory;
 use skep_plan::cluster::{Finding, Holdings};
 use skep_plan::plan::undo::{self, PastRun};
 
+use crate::run::execute;
 use crate::run::failure::Failure;
+use crate::run::gate;
 use crate::run::inputs::load;
 use crate::run::options::Common;
+use crate::run::settle;
 use crate::run::settle::Differences;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
@@ -24,7 +27,7 @@ pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> 
     if flow.code.is_none()
         && let Err(failure) = carry_out(&mut flow, &past_run, plan_only).await
     {
-        flow.run.leave(&flow.observation.sessions).await;
+        flow.run.leave(&flow.fleet.sessions).await;
         return Err(failure);
     }
     Ok(flow.end_for_all().await)
@@ -32,18 +35,17 @@ pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> 
 
 /// Plans, asks, puts back and verifies. With `plan_only`, only shows the plan.
 async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool) -> Result<(), Failure> {
-    let held = if past_run.made_a_swarm() { flow.ask_manager(Engine::holdings).await? } else { None };
-    let plan = flow.check(undo::make(past_run, &flow.view(), held.unwrap_or_default())).await;
+    let held =
+        if past_run.made_a_swarm() { flow.connections().ask_manager(Engine::holdings).await? } else { None };
+    let decision =
+        gate::for_hosts(flow.connections(), undo::make(past_run, &flow.view(), held.unwrap_or_default()))
+            .await;
     if plan_only {
-        flow.show(&plan);
-        flow.code.get_or_insert(if flow.observation.unreachable.is_empty() {
-            exit::OK
-        } else {
-            exit::UNREACHABLE
-        });
-    } else if flow.agree("Put this back?", &plan) {
-        flow.execute(&plan).await;
-        flow.verify(|flow| left(flow, past_run)).await;
+        flow.show(decision.plan());
+        flow.code.get_or_insert(if flow.fleet.unreachable.is_empty() { exit::OK } else { exit::UNREACHABLE });
+    } else if let Some(plan) = flow.agree("Put this back?", decision) {
+        execute::steps(flow, &plan).await;
+        settle::verify(flow, |flow| left(flow, past_run)).await;
     }
     Ok(())
 }

@@ -12,11 +12,16 @@ use skep_plan::cluster::{Choices, Finding, open_hosts};
 use skep_plan::plan::swarm::{SwarmAction, replacement};
 use skep_plan::plan::{self, Phase, Plan, Step};
 
+use crate::run::connections::Connections;
+use crate::run::execute;
 use crate::run::failure::Failure;
+use crate::run::gate;
 use crate::run::inputs::WholeInventory;
+use crate::run::inventory_change;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
 use crate::run::serve_setup;
+use crate::run::settle;
 use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
@@ -48,18 +53,19 @@ pub(crate) async fn bring_up(
     if flow.code.is_none() && first_login::take_in(&mut flow, &agreed).await && repair_clones(&mut flow).await
     {
         flow.run.choices.reboot |= may_reboot(&flow);
-        let agreed = may_format(&flow);
+        let agreed = may_format(flow.connections());
         flow.run.choices.format.extend(agreed);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
             // The swarm gives tasks to a new member, also if another node has failed.
-            let lacks_images = !Box::pin(image::ensure::supply_newcomers(&flow)).await.is_empty();
+            let lacks_images =
+                !Box::pin(image::ensure::supply_newcomers(flow.connections())).await.is_empty();
             if !flow.run.choices.hosts_only {
                 complete(&mut flow, &stacks).await;
             }
             // The stacks may have brought other images.
             if lacks_images {
-                for failure in Box::pin(image::ensure::supply_newcomers(&flow)).await {
-                    flow.print_failure(&failure);
+                for failure in Box::pin(image::ensure::supply_newcomers(flow.connections())).await {
+                    flow.run.print_failure(&failure);
                     flow.code.get_or_insert(exit::FAILED);
                 }
             }
@@ -84,17 +90,17 @@ fn refuse_early(flow: &mut Workflow<'_>) {
 
 /// Asks whether to reboot nodes that need it, if the inventory says so. This comes before the plan, which depends on
 /// the answer.
-fn may_reboot(Workflow { run, observation, .. }: &Workflow<'_>) -> bool {
-    if observation.busy || run.choices.reboot || run.inventory.boot.reboot != RebootPolicy::Ask {
+fn may_reboot(Workflow { run, fleet, .. }: &Workflow<'_>) -> bool {
+    if fleet.busy || run.choices.reboot || run.inventory.boot.reboot != RebootPolicy::Ask {
         return false;
     }
-    let due: Vec<_> = plan::reboots_due(&run.view(observation)).into_keys().map(|node| node.0).collect();
+    let due: Vec<_> = plan::reboots_due(&run.view(fleet)).into_keys().map(|node| node.0).collect();
     !due.is_empty() && ask::reboots(run, &due)
 }
 
 /// Asks for each blank disk whether to format it. `--yes` is not an answer to that.
-fn may_format(flow: &Workflow<'_>) -> Vec<String> {
-    let (view, run) = (flow.view(), &flow.run);
+fn may_format(connections: Connections<'_>) -> Vec<String> {
+    let (view, run) = (connections.view(), connections.run);
     let agrees = |(word, disk, block): &(String, &Disk, &Block)| {
         let kind = disk.format.map_or("", |format| format.name());
         let question = format!(
@@ -112,28 +118,29 @@ fn may_format(flow: &Workflow<'_>) -> Vec<String> {
 /// Plans, asks and applies, until nothing more can be planned. Returns the hooks that wait for plugins and stacks. None
 /// if a plan is refused or declined.
 async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<Vec<Step>>>> {
-    let (mut plan, mut last_hooks) = (flow.plan_at_rest().await, Vec::new());
+    let (mut plan, mut last_hooks) = (settle::plan_at_rest(flow).await, Vec::new());
     if !plan.is_empty() && !flow.run.choices.hosts_only {
-        plan.warn(serve_setup::missing_programs(flow).await);
+        plan.warn(serve_setup::missing_programs(flow.connections()).await);
     }
     loop {
-        Box::pin(floating::check(flow, stacks, &mut plan)).await;
-        let mut done = flow.check(plan).await;
-        if !flow.agree(DO_THIS, &done) || keeps_inventory(flow, &done) || !flow.write_edit() {
+        Box::pin(floating::check(flow.connections(), stacks, &mut plan)).await;
+        let decision = gate::for_hosts(flow.connections(), plan).await;
+        let mut done = flow.agree(DO_THIS, decision)?;
+        if keeps_inventory(flow.connections(), &done) || !inventory_change::write_edit(flow) {
             return None;
         }
         if !stacks.is_empty() || !flow.run.inventory.plugins.is_empty() {
             last_hooks.extend(done.take_last_hooks());
         }
         if let Err(failure) = Box::pin(backup::execute_unlocked(flow, &done)).await {
-            flow.print_failure(&failure);
+            flow.run.print_failure(&failure);
             flow.code = Some(exit::FAILED);
         }
         if flow.code.is_some() {
             // No step has begun, so a list of what is left would only bury the cause.
             return None;
         }
-        flow.observation.joined.extend(joined::newcomers(&done));
+        flow.fleet.joined.extend(joined::newcomers(&done));
         // The firewall closes to a member only after it has left.
         let removes = done
             .swarm_actions()
@@ -145,9 +152,9 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
         // Some steps could not be planned before. For example, skep cannot see what a stopped engine has until it runs.
         flow.look_again().await;
         if done.has_cures() {
-            flow.await_members().await;
+            settle::await_members(flow).await;
         }
-        plan = flow.plan_at_rest().await;
+        plan = settle::plan_at_rest(flow).await;
         if plan.is_empty() || plan.phases == done.phases || (plan.problems == done.problems && !goes_on) {
             return Some(last_hooks);
         }
@@ -156,9 +163,9 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
 
 /// Whether a change of the inventory stays unwritten, because the user has not agreed to it. An empty plan asks no
 /// question, and the plan for a host that skep cannot read is empty.
-fn keeps_inventory(flow: &Workflow<'_>, plan: &Plan) -> bool {
-    let Workflow { run, observation, .. } = flow;
-    let is_unread = flow.view().chosen().any(|node| !observation.hosts.contains_key(&node.name));
+fn keeps_inventory(connections: Connections<'_>, plan: &Plan) -> bool {
+    let Connections { run, fleet, .. } = connections;
+    let is_unread = connections.view().chosen().any(|node| !fleet.hosts.contains_key(&node.name));
     let keeps = run.edit.is_some() && plan.is_empty() && is_unread && !run.common.yes;
     if keeps {
         let file = run.common.inventory.display();
@@ -171,10 +178,10 @@ fn keeps_inventory(flow: &Workflow<'_>, plan: &Plan) -> bool {
 
 /// Verifies the changes. If the swarm is whole, installs plugins, deploys stacks and installs `skep serve`.
 async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
-    let is_whole = flow.verify(differences).await;
-    flow.run.remember(&flow.observation, flow.run.inventory, flow.run.file.as_ref()).await;
+    let is_whole = settle::verify(flow, differences).await;
+    flow.run.remember(&flow.fleet, flow.run.inventory, flow.run.file.as_ref()).await;
     // A manager that is still off must not keep all services of a restored swarm down.
-    if !flow.is_well() || !(is_whole || restoring::is_due(flow)) {
+    if !flow.is_well() || !(is_whole || restoring::is_due(flow.connections())) {
         return;
     }
     if !set_up_services(flow, stacks).await {
@@ -195,14 +202,14 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
 
 /// Pins services to their data, installs plugins and deploys stacks. Returns whether all that is done.
 async fn set_up_services(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
-    let ends_restore = restoring::is_due(flow);
+    let ends_restore = restoring::is_due(flow.connections());
     if ends_restore && !Box::pin(restoring::correct_labels(flow)).await {
         return false;
     }
     let is_deployed = volume::follow_restored(flow).await
         && plugins::set_up(flow).await
         && stacks.deploy(flow).await
-        && volume::tie_others(flow).await;
+        && volume::pin_others(flow).await;
     if is_deployed && ends_restore {
         return Box::pin(restoring::release(flow, stacks)).await;
     }
@@ -219,20 +226,20 @@ async fn run_last_hooks(flow: &mut Workflow<'_>, mut hooks: Vec<Phase<Vec<Step>>
     }
     let plan = Plan::new(hooks);
     if !plan.is_empty() && !flow.run.stop.is_asked() {
-        flow.make_unasked(plan).await;
+        execute::unasked(flow, plan).await;
     }
 }
 
 /// Gives hosts that were copied from one card new IDs and names, if the user asked for it. This comes first, because
 /// skep can only plan for hosts that it can distinguish. Returns whether the run continues.
 async fn repair_clones(flow: &mut Workflow<'_>) -> bool {
-    let plan = flow.check(plan::repairs(&flow.view())).await;
-    if plan.is_empty() {
+    let decision = gate::for_hosts(flow.connections(), plan::repairs(&flow.view())).await;
+    if decision.plan().is_empty() {
         return true;
     }
     // Only failures of these repairs end the run. If a first login has failed before, the other hosts still continue.
-    let goes_on =
-        flow.agree("Do this first?", &plan) && flow.execute(&plan).await && !flow.run.stop.is_asked();
+    let Some(plan) = flow.agree("Do this first?", decision) else { return false };
+    let goes_on = execute::steps(flow, &plan).await && !flow.run.stop.is_asked();
     if goes_on {
         flow.look_again().await;
     }
@@ -241,7 +248,7 @@ async fn repair_clones(flow: &mut Workflow<'_>) -> bool {
 
 /// What is not as planned. Leaves out nodes that were not reached or failed, because skep has already reported them.
 fn differences(flow: &Workflow<'_>) -> Differences {
-    let (Workflow { run, observation, accounts, .. }, view) = (flow, flow.view());
+    let (Workflow { run, fleet, accounts, .. }, view) = (flow, flow.view());
     let left = plan::make(&view);
     // A plan contains hooks whenever it contains other steps. A node does not lack them.
     let undone = left.steps().filter(|(_, step)| !step.action.is_hook()).map(|(phase, step)| {
@@ -249,10 +256,10 @@ fn differences(flow: &Workflow<'_>) -> Differences {
         Finding::of(&step.node, message, "run `skep plan` to see all that is left")
     });
     let is_left_out = |node: &NodeName| {
-        observation.unreachable.contains_key(node) || !run.choices.includes(node) || flow.has_failed(node)
+        fleet.unreachable.contains_key(node) || !run.choices.includes(node) || flow.has_failed(node)
     };
     // While nodes are left out, the swarm as a whole cannot be as planned.
-    let all_there = observation.unreachable.is_empty() && run.choices.limit.is_none();
+    let all_there = fleet.unreachable.is_empty() && run.choices.limit.is_none();
     let is_expected = |finding: &Finding| match finding.nodes.as_slice() {
         [] => !all_there,
         nodes => nodes.iter().all(is_left_out),

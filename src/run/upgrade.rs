@@ -8,7 +8,10 @@ use skep_plan::plan::upgrade::offers::{Offers, script};
 use skep_plan::plan::upgrade::{Scope, UpgradeFacts, upgrade};
 use skep_plan::rules::distribution::engines;
 
+use crate::run::connections::Connections;
+use crate::run::execute;
 use crate::run::failure::Failure;
+use crate::run::gate;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
@@ -18,13 +21,13 @@ pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Resul
     let inventory = load(common)?;
     let command = if plan_only { Command::UpgradePlan } else { Command::Upgrade };
     let mut flow = Workflow::begin(common, &inventory, command, &[]).await?;
-    let found = look(&flow).await;
+    let found = look(flow.connections()).await;
     if plan_only {
-        let plan = flow.check(upgrade(&flow.view(), &found, scope)).await;
-        flow.show(&plan);
+        let decision = gate::for_hosts(flow.connections(), upgrade(&flow.view(), &found, scope)).await;
+        flow.show(decision.plan());
         return Ok(flow.end_for_all().await);
     }
-    let is_done = flow.make(DO_THIS, |view| upgrade(view, &found, scope)).await;
+    let is_done = execute::if_agreed(&mut flow, DO_THIS, |view| upgrade(view, &found, scope)).await;
     let is_half_done = !is_done && !flow.accounts.is_empty();
     let code = flow.end_for_all().await;
     if is_half_done {
@@ -36,10 +39,10 @@ pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Resul
 }
 
 /// Asks all hosts at once what apt offers, and a manager which networks are encrypted.
-async fn look(flow: &Workflow<'_>) -> UpgradeFacts {
-    let (run, observation) = (&flow.run, &flow.observation);
+async fn look(connections: Connections<'_>) -> UpgradeFacts {
+    let (run, fleet) = (connections.run, connections.fleet);
     let sink = &run.sink;
-    let sessions = observation.sessions.iter().filter(|(name, _)| run.choices.includes(name));
+    let sessions = fleet.sessions.iter().filter(|(name, _)| run.choices.includes(name));
     let has_failed = |printed: &str| Offers::read(printed).trouble.is_some();
     let asked = sessions.map(|(name, session)| {
         sink(Event::StepProgress { node: name.clone(), progress: Progress::text("fetching package lists") });
@@ -52,6 +55,7 @@ async fn look(flow: &Workflow<'_>) -> UpgradeFacts {
         }
     });
     let offers = join_all(asked).await.into_iter().collect();
-    let encrypted = flow.ask_manager(Engine::encrypted_networks).await.ok().flatten().unwrap_or_default();
+    let encrypted =
+        connections.ask_manager(Engine::encrypted_networks).await.ok().flatten().unwrap_or_default();
     UpgradeFacts { offers, encrypted }
 }

@@ -4,13 +4,12 @@ pub(super) mod ages;
 pub(crate) mod backups;
 pub(crate) mod catalog;
 pub(crate) mod measure;
+mod pins;
 pub(crate) mod restore;
 pub(crate) mod swarm_file;
-mod ties;
 
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::{Purpose, Unrepairable};
-use skep_docker::Service;
 use skep_event::Command;
 use skep_inventory::did_you_mean;
 use skep_inventory::model::{Inventory, NodeName};
@@ -23,11 +22,13 @@ use skep_volumes::moves::{self, Move};
 use skep_volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
 
 use self::catalog::{History, Sizes, Wanted};
-pub(crate) use self::ties::plan_for_others;
-pub(super) use self::ties::{follow_restored, tie_others};
+pub(crate) use self::pins::plan_for_others;
+pub(super) use self::pins::{follow_restored, pin_others};
 
+use crate::run::execute;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::run::gate;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
@@ -41,7 +42,7 @@ pub(crate) async fn back_up(
 ) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeBackup, &[]).await?;
-    if flow.observation.busy {
+    if flow.fleet.busy {
         return Ok(flow.end_for_all().await);
     }
     flow.run.words = names.to_vec();
@@ -50,7 +51,7 @@ pub(crate) async fn back_up(
     let chosen = rules.filter(|(name, rule)| is_folder(name) && rule.is_copied()).map(|(name, _)| name);
     let sought: Vec<_> = names.iter().chain(chosen).cloned().collect();
     let wanted = Wanted { names: &sought, history: History::OfNodesThatAnswer, ..Wanted::default() };
-    let catalog = catalog::read_for(&flow, &wanted).await;
+    let catalog = catalog::read_for(flow.connections(), &wanted).await;
     let names = &Vec::from_iter(names.iter().map(|name| catalog.data_name(name)));
     let view = flow.view();
     let reached = view.chosen().map(|node| node.name.clone()).filter(|node| view.hosts.contains_key(node));
@@ -69,16 +70,18 @@ pub(crate) async fn back_up(
             ),
         );
     }
-    let specs = catalog.swarm.services.iter().map(|service| Service(service).spec().0);
+    let specs = catalog.swarm.services.iter().map(|service| service.spec());
     plan.warn(folders::warning(specs, &inventory).filter(|_| names.is_empty()));
     // A backup takes nothing away, so only the loss of a safeguard needs a question.
     if purpose == Purpose::Forced {
         make(&mut flow, plan).await;
     } else {
-        let plan = flow.check(plan).await;
-        flow.show(&plan);
-        if flow.is_well() {
-            flow.execute(&plan).await;
+        let decision = gate::for_hosts(flow.connections(), plan).await;
+        flow.show(decision.plan());
+        if let Some(plan) = decision.allowed()
+            && flow.is_well()
+        {
+            execute::steps(&mut flow, &plan).await;
             flow.findings.clone_from(&plan.problems);
             warn_of_shrunk(&mut flow).await;
         }
@@ -89,7 +92,7 @@ pub(crate) async fn back_up(
 async fn warn_of_shrunk(flow: &mut Workflow<'_>) {
     flow.look_again().await;
     let printer = flow.run.common.printer();
-    for (node, host) in &flow.observation.hosts {
+    for (node, host) in &flow.fleet.hosts {
         let entries = host.facts.backup.iter().flat_map(|has| &has.state.volumes);
         for warning in entries.filter_map(|(name, entry)| shrunk(node, name, entry)) {
             flow.run.reporter.pause(|| printer.note(&finding(Level::Warning, &warning, printer.stderr())));
@@ -101,7 +104,8 @@ async fn warn_of_shrunk(flow: &mut Workflow<'_>) {
 pub(crate) async fn repair(common: &Common, unrepairable: Unrepairable) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeRepair, &[]).await?;
-    let (catalog, hosts) = (catalog::read(&flow, History::OfNodesThatAnswer).await, &flow.observation.hosts);
+    let (catalog, hosts) =
+        (catalog::read(flow.connections(), History::OfNodesThatAnswer).await, &flow.fleet.hosts);
     let mut nodes: Vec<_> =
         flow.view().chosen().map(|node| node.name.clone()).filter(|node| hosts.contains_key(node)).collect();
     let is_damaged = |node: &NodeName| {
@@ -121,7 +125,9 @@ pub(crate) async fn choose(common: &Common, choice: Choice, words: Vec<String>) 
         Workflow::begin(common, &inventory, Command::VolumeUse, std::slice::from_ref(&choice.node)).await?;
     flow.run.words = words;
     let names = std::slice::from_ref(&choice.volume);
-    let catalog = catalog::read_for(&flow, &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() }).await;
+    let catalog =
+        catalog::read_for(flow.connections(), &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() })
+            .await;
     let plan = choice::plan(&catalog, &Choice { volume: catalog.data_name(&choice.volume), ..choice });
     make(&mut flow, plan).await;
     Ok(flow.end().await)
@@ -134,16 +140,19 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeMove, &nodes).await?;
     flow.run.words = words;
     let names = std::slice::from_ref(&wanted.volume);
-    let catalog = catalog::read_for(&flow, &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() }).await;
+    let catalog =
+        catalog::read_for(flow.connections(), &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() })
+            .await;
     let wanted = &Move { volume: catalog.data_name(&wanted.volume), ..wanted.clone() };
     if !make(&mut flow, moves::plan(&catalog, wanted)).await
         && flow.code.is_none()
         && !flow.run.stop.is_asked()
     {
         flow.look_again().await;
-        let plan = moves::give_up(&catalog::read(&flow, History::OfNodesThatAnswer).await, wanted);
+        let plan =
+            moves::give_up(&catalog::read(flow.connections(), History::OfNodesThatAnswer).await, wanted);
         if !plan.is_empty() {
-            flow.make_unasked(plan).await;
+            execute::unasked(&mut flow, plan).await;
         }
     }
     Ok(flow.end().await)
@@ -152,7 +161,7 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
 /// Shows a plan, asks and executes it. Returns whether everything was done.
 async fn make(flow: &mut Workflow<'_>, plan: Plan) -> bool {
     let has_problems = !plan.problems.is_empty();
-    if flow.make(DO_THIS, |_| plan).await && has_problems {
+    if execute::if_agreed(flow, DO_THIS, |_| plan).await && has_problems {
         flow.code = Some(exit::FAILED);
     }
     flow.is_well()

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use crate::run::failure::Failure;
 use crate::run::manager;
-use crate::run::{Observation, Run};
+use crate::run::{Fleet, Run};
 use monitor::{HostAnswers, Judgement, Monitor};
 
 /// How long a host may take to answer in a repeated look. The others are shown without it.
@@ -22,7 +22,7 @@ const AGAIN: Duration = Duration::from_secs(10);
 /// A cluster as this computer sees it over SSH.
 pub(crate) struct Watched<'a> {
     pub(crate) run: &'a Run<'a>,
-    pub(crate) observation: Observation,
+    pub(crate) fleet: Fleet,
     monitor: Monitor,
     tried: Instant,
 }
@@ -30,24 +30,19 @@ pub(crate) struct Watched<'a> {
 impl<'a> Watched<'a> {
     /// Connects to the hosts, and reads them.
     pub(crate) async fn connect(run: &'a Run<'a>) -> Result<Self, Failure> {
-        Ok(Self {
-            run,
-            observation: run.observe(false).await?,
-            monitor: Monitor::default(),
-            tried: Instant::now(),
-        })
+        Ok(Self { run, fleet: run.observe(false).await?, monitor: Monitor::default(), tried: Instant::now() })
     }
 
     /// Judges what was read last. A manager may take `limit` to list the services.
     pub(crate) async fn judge(&mut self, limit: Duration) -> Judgement {
-        let (run, observation) = (self.run, &self.observation);
+        let (run, fleet) = (self.run, &self.fleet);
         let answers = HostAnswers {
-            view: run.view(observation),
-            unreachable: &observation.unreachable,
-            silent: &observation.unreachable,
-            manager: manager::of(run, observation),
+            view: run.view(fleet),
+            unreachable: &fleet.unreachable,
+            silent: &fleet.unreachable,
+            manager: manager::of(run, fleet),
             is_served: run.inventory.serve.is_some(),
-            sessions: Some(&observation.sessions),
+            sessions: Some(&fleet.sessions),
         };
         self.monitor.judge(answers, limit).await
     }
@@ -57,11 +52,11 @@ impl<'a> Watched<'a> {
         let run = self.run;
         let read = async {
             pause.await;
-            run.look_again_within(&mut self.observation, ANSWER).await;
-            let Observation { hosts, unreachable, .. } = &mut self.observation;
+            run.look_again_within(&mut self.fleet, ANSWER).await;
+            let Fleet { hosts, unreachable, .. } = &mut self.fleet;
             unreachable.retain(|name, _| !hosts.contains_key(name));
-            if !self.observation.unreachable.is_empty() && self.tried.elapsed() > AGAIN {
-                run.look_for_missing(&mut self.observation, Some(ANSWER), false).await?;
+            if !self.fleet.unreachable.is_empty() && self.tried.elapsed() > AGAIN {
+                run.look_for_missing(&mut self.fleet, Some(ANSWER), false).await?;
                 self.tried = Instant::now();
             }
             Ok(true)

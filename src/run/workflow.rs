@@ -1,28 +1,24 @@
 //! What all commands that change hosts or services do: connect, read, ask, sum up.
 
-use std::collections::BTreeMap;
-use std::rc::Rc;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use skep_agent::host::Fault;
-use skep_engine::{Engine, Error};
+use skep_docker::SwarmSnapshot;
 use skep_event::{Command, Event, Summary};
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{self, Accounts};
-use skep_exec::fleet::agent_commands::AgentCommands;
-use skep_gate::Checked;
-use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::cluster::{Finding, View};
-use skep_plan::plan::Plan;
-use skep_stack::plan::{Observed, StackPlan};
 
-use crate::run::connections::LaterSessions;
+use skep_gate::{Allowed, Decision, StackChange};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::{ClusterView, Finding};
+use skep_plan::plan::Plan;
+
+use crate::run::connections::{Access, Connections};
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::manager;
 use crate::run::options::Common;
-use crate::run::{Observation, Run, ask, exit};
+use crate::run::{Fleet, Run, ask, exit};
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";
@@ -30,40 +26,41 @@ pub(crate) const DO_THIS: &str = "Do this?";
 /// A run that has read its hosts, and makes and executes one or more plans.
 pub(crate) struct Workflow<'a> {
     pub(crate) run: Run<'a>,
-    pub(crate) observation: Observation,
+    pub(crate) fleet: Fleet,
     pub(crate) accounts: Accounts,
     /// What is not as planned after the changes.
     pub(crate) findings: Vec<Finding>,
     /// The exit code. None while it follows from the steps and the findings.
     pub(crate) code: Option<u8>,
-    /// The nodes that it has connected to later, when it needed them.
-    pub(super) later: LaterSessions,
-    /// The way to the nodes if `skep serve` may not change hosts.
-    pub(crate) limited: Option<Rc<dyn AgentCommands>>,
-    /// Whether a node reaches a registry. Each is asked once in a run.
-    pub(super) reach: Mutex<BTreeMap<(NodeName, String), bool>>,
+    pub(crate) access: Access,
 }
 
 impl<'a> Workflow<'a> {
     /// Connects to all hosts and reads them. With `lock`, takes their run locks.
     pub(crate) async fn open(run: Run<'a>, lock: bool) -> Result<Self, Failure> {
-        let observation = run.observe(lock).await?;
-        let code = observation.busy.then_some(exit::REFUSED);
-        Ok(Self { observation, code, ..Self::without_hosts(run) })
+        let fleet = run.observe(lock).await?;
+        let code = fleet.busy.then_some(exit::REFUSED);
+        Ok(Self { fleet, code, ..Self::without_hosts(run) })
     }
 
     /// A run that reads no hosts. It connects to a node when it first needs it.
     pub(crate) fn without_hosts(run: Run<'a>) -> Self {
-        let (observation, accounts, findings, code, later, limited, reach) = Default::default();
-        Self { run, observation, accounts, findings, code, later, limited, reach }
+        Self {
+            run,
+            fleet: Fleet::default(),
+            accounts: Accounts::new(),
+            findings: Vec::new(),
+            code: None,
+            access: Access::default(),
+        }
     }
 
     /// Opens a run that is about services: connects to one manager, and reads the swarm. It takes no run locks.
-    pub(crate) async fn on_swarm(run: Run<'a>) -> Result<(Self, Manager, Observed), Failure> {
-        let (session, manager, observed) = manager::connect(&run).await?;
+    pub(crate) async fn on_swarm(run: Run<'a>) -> Result<(Self, Manager, SwarmSnapshot), Failure> {
+        let (session, manager, swarm) = manager::connect(&run).await?;
         let mut flow = Self::without_hosts(run);
-        flow.observation.sessions.insert(session.node().clone(), session);
-        Ok((flow, manager, observed))
+        flow.fleet.sessions.insert(session.node().clone(), session);
+        Ok((flow, manager, swarm))
     }
 
     /// The same for a command that changes services, so it has a journal.
@@ -71,10 +68,10 @@ impl<'a> Workflow<'a> {
         common: &'a Common,
         inventory: &'a Inventory,
         command: Command,
-    ) -> Result<(Self, Manager, Observed), Failure> {
+    ) -> Result<(Self, Manager, SwarmSnapshot), Failure> {
         let opened = Self::on_swarm(Run::about_services(common, inventory, command, true)?).await?;
         // It may wait for minutes, and must still learn how the services end.
-        for session in opened.0.observation.sessions.values().filter(|_| !common.reconnect.is_zero()) {
+        for session in opened.0.fleet.sessions.values().filter(|_| !common.reconnect.is_zero()) {
             session.keep_unlocked(common.reconnect, Arc::clone(&opened.0.run.sink));
         }
         Ok(opened)
@@ -92,21 +89,16 @@ impl<'a> Workflow<'a> {
         Self::open(Run { words: nodes.iter().map(ToString::to_string).collect(), ..run }, true).await
     }
 
-    pub(crate) fn view(&self) -> View<'_> {
-        self.run.view(&self.observation)
+    pub(crate) fn connections(&self) -> Connections<'_> {
+        Connections { run: &self.run, fleet: &self.fleet, access: &self.access }
+    }
+
+    pub(crate) fn view(&self) -> ClusterView<'_> {
+        self.run.view(&self.fleet)
     }
 
     pub(crate) async fn look_again(&mut self) {
-        self.run.look_again(&mut self.observation).await;
-    }
-
-    /// Sends a request to the manager that answers for the swarm. None if there is none.
-    pub(crate) async fn ask_manager<T>(
-        &self,
-        request: impl AsyncFnOnce(&Engine) -> Result<T, Error>,
-    ) -> Result<Option<T>, Fault> {
-        let Some(manager) = self.view().manager() else { return Ok(None) };
-        apply::ask_engine(&self.observation.sessions, &manager, request).await.map(Some)
+        self.run.look_again(&mut self.fleet).await;
     }
 
     /// Shows a plan. If it is refused, so is the run.
@@ -117,25 +109,38 @@ impl<'a> Workflow<'a> {
         }
     }
 
-    /// Shows a plan and asks. Returns whether it may be executed.
-    pub(crate) fn agree(&mut self, question: &str, plan: &Checked<Plan>) -> bool {
-        self.show(plan);
-        // A missing image has one exit code, whether the plan finds that or the pull.
-        self.code = plan.verdict().lacks_image.then_some(exit::FAILED).or(self.code);
-        let may = || self.may_go_on(question, plan.is_empty());
-        self.code = self.code.or_else(|| (!may()).then_some(exit::FAILED));
-        self.code.is_none()
+    /// Shows a plan and asks. Returns the plan if it may be executed.
+    pub(crate) fn agree(&mut self, question: &str, decision: Decision<Plan>) -> Option<Allowed<Plan>> {
+        self.show(decision.plan());
+        let plan = match decision {
+            Decision::Allowed(plan) => plan,
+            Decision::Refused(refused) => {
+                // A missing image has one exit code, whether the plan finds that or the pull.
+                if refused.lacks_image() {
+                    self.code = Some(exit::FAILED);
+                }
+                return None;
+            }
+        };
+        if self.code.is_some() {
+            return None;
+        }
+        if !self.may_go_on(question, plan.is_empty()) {
+            self.code = Some(exit::FAILED);
+            return None;
+        }
+        Some(plan)
     }
 
-    /// Shows the plan of a stack.
-    pub(crate) fn show_stack(&self, plan: &StackPlan) {
-        (self.run.sink)(Event::StackPlanned { plan: plan.clone() });
-    }
-
-    /// Shows the plan of a stack and asks. Returns whether it may be carried out.
-    pub(crate) fn agree_on_stack(&self, question: &str, plan: &StackPlan) -> bool {
-        self.show_stack(plan);
-        plan.problems.is_empty() && self.may_go_on(question, plan.is_empty())
+    /// Shows a plan of services and asks. Returns the plan if it may be executed.
+    pub(crate) fn agree_on_services(
+        &self,
+        question: &str,
+        decision: Decision<StackChange>,
+    ) -> Option<Allowed<StackChange>> {
+        self.run.show_stack(&decision.plan().planned.shown);
+        let change = decision.allowed()?;
+        self.may_go_on(question, change.planned.shown.is_empty()).then_some(change)
     }
 
     /// Asks about a change that the user has been shown.
@@ -143,15 +148,11 @@ impl<'a> Workflow<'a> {
         self.may_go_on(question, false)
     }
 
-    fn may_go_on(&self, question: &str, changes_nothing: bool) -> bool {
+    /// Asks about a plan, unless it changes nothing.
+    pub(crate) fn may_go_on(&self, question: &str, changes_nothing: bool) -> bool {
         let declined =
             if self.accounts.is_empty() { "nothing was changed" } else { "nothing more was changed" };
         !self.run.stop.is_asked() && (changes_nothing || ask::go_ahead(&self.run, question, declined))
-    }
-
-    /// Prints a failure above the live lines.
-    pub(crate) fn print_failure(&self, failure: &Failure) {
-        self.run.reporter.pause(|| failure.print(&self.run.common.printer()));
     }
 
     /// Whether everything was done so far.
@@ -166,8 +167,8 @@ impl<'a> Workflow<'a> {
 
     /// Sends the summary, and returns the exit code.
     pub(crate) fn finish(&self) -> u8 {
-        let Self { run, observation, accounts, findings, code, .. } = self;
-        run.finish(&End { unreachable: &observation.unreachable, accounts, findings, code: *code })
+        let Self { run, fleet, accounts, findings, code, .. } = self;
+        run.finish(&End { unreachable: &fleet.unreachable, accounts, findings, code: *code })
     }
 
     /// Ends the run, and returns the exit code. It does not matter if other nodes are off.
@@ -179,13 +180,13 @@ impl<'a> Workflow<'a> {
     /// Ends a run that is about all nodes. If some were not reached, the exit code says so.
     pub(crate) async fn end_for_all(self) -> u8 {
         let code = self.finish();
-        self.leave().await;
+        self.connections().leave().await;
         code
     }
 
     /// Ends a run that is about services, so its summary has no nodes. `next` is the command that shows more.
     pub(crate) async fn end_on_swarm(self, exit_code: u8, next: Option<String>) -> u8 {
-        self.leave().await;
+        self.connections().leave().await;
         let next = next.iter().map(|command| self.run.on_this_inventory(command)).collect();
         let summary =
             Summary { exit_code, ms: apply::millis(self.run.begun.elapsed()), nodes: Vec::new(), next };

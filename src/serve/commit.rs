@@ -53,7 +53,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     let (ledger, head) = (reconciler.ledger().await?, git::head(repository).await?);
     let key = key()?;
     if tries_left(reconciler, &ledger, &head, &basis(&key, &ledger)) == 0
-        && !ledger.may_be_outdated(&reconciler.manager.running().await?)
+        && !ledger.may_be_outdated(&reconciler.manager.task_snapshot().await?)
     {
         return say_differences(reconciler).await.map(|()| exit::OK);
     }
@@ -71,9 +71,9 @@ pub(super) async fn show_diff(reconciler: &Reconciler) -> Result<u8, Failure> {
     let run = Run::about_services(&files.common, &files.inventory, Command::StackDiff, false)?;
     let flow = Workflow::without_hosts(run);
     for read in &files.stacks {
-        let plan = compare::plan(reconciler, &files, read, &reconciler.manager.observe().await?).await?;
+        let plan = compare::plan(reconciler, &files, read, &reconciler.manager.snapshot().await?).await?;
         code = code.max(if plan.is_empty() { exit::OK } else { exit::PENDING });
-        flow.show_stack(&plan);
+        flow.run.show_stack(&plan);
     }
     flow.end_on_swarm(exit::OK, None).await;
     Ok(code)
@@ -82,7 +82,7 @@ pub(super) async fn show_diff(reconciler: &Reconciler) -> Result<u8, Failure> {
 /// For `skep serve now`, prints what differs from the commit, also if an earlier poll has deployed it.
 async fn say_differences(reconciler: &Reconciler) -> Result<(), Failure> {
     if reconciler.scope.again {
-        let (ledger, swarm) = (reconciler.ledger().await?, reconciler.manager.running().await?);
+        let (ledger, swarm) = (reconciler.ledger().await?, reconciler.manager.task_snapshot().await?);
         ledger.commit.iter().for_each(|commit| say_waiting(reconciler, commit));
         let differences = ledger.differences(&swarm);
         differences.iter().for_each(|(service, standing)| reconciler.say(&format!("{service} {standing}")));

@@ -3,30 +3,29 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::{Value, json};
 use skep_base::fetch::FetchError;
 use skep_base::words::{list, shortened};
-use skep_docker::{EditSpec, Labels, Service, Spec, UpdateState};
+use skep_docker::{Member, Service, Spec, SwarmSnapshot, UpdateState};
 use skep_event::Sink;
 use skep_exec::apply::Stop;
-use skep_exec::apply::stack::change::{StackExecutor, task_files};
+use skep_exec::apply::stack::change::StackExecutor;
 use skep_exec::apply::stack::{self, Waiting};
 use skep_exec::download::{limited, versions};
 use skep_exec::fleet::agent_commands::AgentCommands;
-use skep_gate::{Checked, GateInput, StackChange, Subject};
+use skep_gate::{Allowed, Decision, GateInput, StackChange};
 use skep_http::Repository;
 use skep_inventory::serve::{ImageRule, ServePolicy};
 use skep_stack::image::Image;
 use skep_stack::ledger::{ImageRecord, ImageState, Ledger};
 use skep_stack::login::Logins;
 use skep_stack::placement::eligible;
-use skep_stack::plan::Observed;
+use skep_stack::plan::Resolved;
 use skep_stack::replaced_images;
-use skep_stack::tasks::{is_down, name, node_name};
 use skep_view::report;
 
 use super::lease;
 use super::reconcile::Reconciler;
+use crate::run::gate::LimitedNodes;
 
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -43,11 +42,11 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     if policy.images.is_empty() && ledger.images.is_empty() && ledger.unchecked.is_none() {
         return Ok(exit::OK);
     }
-    let mut observed = reconciler.manager.observe().await?;
+    let mut observed = reconciler.manager.snapshot().await?;
     let unpinned =
-        observed.services.iter().filter_map(|service| unpinned(policy, Service(service))).collect::<Vec<_>>();
-    observed.services.retain(|service| rule(policy, Service(service)) != ImageRule::Ignore);
-    observed.services.sort_by(|one, other| name(one).cmp(name(other)));
+        observed.services.iter().filter_map(|service| unpinned(policy, service)).collect::<Vec<_>>();
+    observed.services.retain(|service| rule(policy, service) != ImageRule::Ignore);
+    observed.services.sort_by(|one, other| one.name().cmp(other.name()));
     let found = outdated::find(&reconciler.manager, None, &observed).await;
     let printer = reconciler.common.printer();
     found
@@ -58,30 +57,30 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
 
     let (mut records, mut due) = (BTreeMap::new(), Vec::new());
     for service in &observed.services {
-        let Some((image, runs)) = followed_tag(Service(service).spec()) else { continue };
-        let known = ledger.images.get(name(service)).filter(|known| known.image == image);
+        let Some((image, runs)) = followed_tag(service.spec()) else { continue };
+        let known = ledger.images.get(service.name()).filter(|known| known.image == image);
         // While the swarm replaces tasks, nothing is known about how that ends.
-        let Some(digest) = found.digests.get(&image).filter(|_| !Service(service).update().is_underway())
-        else {
-            records.extend(known.map(|known| (name(service).to_owned(), known.clone())));
+        let Some(digest) = found.digests.get(&image).filter(|_| !service.update().is_underway()) else {
+            records.extend(known.map(|known| (service.name().to_owned(), known.clone())));
             continue;
         };
         let record = |state| ImageRecord { image: image.clone(), digest: digest.clone(), state };
         let tried = known.filter(|known| known.digest == *digest).map(|known| &known.state);
         let case = Case {
-            rule: rule(policy, Service(service)),
-            may_change: is_open && !is_paused(&ledger, Service(service)),
+            rule: rule(policy, service),
+            may_change: is_open && !is_paused(&ledger, service),
             again: reconciler.scope.again,
         };
         // The list of a tag also changes if only the image for another architecture is new.
         let is_new = tried.is_none() && *digest != runs;
-        if is_new && versions::are_alike(&found.repositories[&image], [&runs, digest], &observed.nodes).await
+        if is_new
+            && versions::are_alike(&found.repositories[&image], [&runs, digest], &observed.members).await
         {
-            records.insert(name(service).to_owned(), record(ImageState::Deployed));
+            records.insert(service.name().to_owned(), record(ImageState::Deployed));
             continue;
         }
-        match case.state(Service(service), digest, tried) {
-            Some(state) => drop(records.insert(name(service).to_owned(), record(state))),
+        match case.state(service, digest, tried) {
+            Some(state) => drop(records.insert(service.name().to_owned(), record(state))),
             None => due.push((service, record(ImageState::Deployed))),
         }
     }
@@ -98,7 +97,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     let mut delays: Vec<_> =
         found.unknown.iter().map(|unknown| unknown.message.clone()).chain(unpinned).collect();
     if !due.is_empty() {
-        let updated: Vec<_> = due.iter().map(|(service, _)| name(service)).collect();
+        let updated: Vec<_> = due.iter().map(|(service, _)| service.name()).collect();
         let update = update_all(reconciler, due, &observed, &found.repositories, &mut delays);
         code = code.max(lease::holding(&reconciler.installation.node, update).await?);
         remove_replaced(reconciler, updated, &observed).await?;
@@ -113,9 +112,9 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
 async fn remove_replaced(
     reconciler: &Reconciler,
     mut tried: Vec<&str>,
-    before: &Observed,
+    before: &SwarmSnapshot,
 ) -> Result<(), Failure> {
-    let (ledger, after) = (reconciler.ledger().await?, reconciler.manager.observe().await?);
+    let (ledger, after) = (reconciler.ledger().await?, reconciler.manager.snapshot().await?);
     tried.retain(|name| ledger.images.get(*name).is_some_and(|record| record.state == ImageState::Deployed));
     let old = replaced_images::find(&tried, before, &after);
     if !old.replaced.is_empty() && !reconciler.installation.settings.keep_images {
@@ -126,13 +125,13 @@ async fn remove_replaced(
 }
 
 /// The stack of a service, and its name in the files.
-pub(crate) fn stack_and_key(service: Service<'_>) -> (&str, &str) {
-    let stack = Labels::of(service.0).stack().unwrap_or_default();
+pub(crate) fn stack_and_key(service: &Service) -> (&str, &str) {
+    let stack = service.labels().stack().unwrap_or_default();
     (stack, service.name().strip_prefix(stack).and_then(|rest| rest.strip_prefix('_')).unwrap_or_default())
 }
 
 /// A service that the user has given another image than its file names is left alone.
-fn rule(policy: &ServePolicy, service: Service<'_>) -> ImageRule {
+fn rule(policy: &ServePolicy, service: &Service) -> ImageRule {
     let written = Image::read(service.spec().written_image().unwrap_or_default()).familiar();
     let (stack, key) = stack_and_key(service);
     match followed_tag(service.spec()) {
@@ -142,7 +141,7 @@ fn rule(policy: &ServePolicy, service: Service<'_>) -> ImageRule {
 }
 
 /// Why a service with a rule cannot be checked, if it has no digest.
-fn unpinned(policy: &ServePolicy, service: Service<'_>) -> Option<String> {
+fn unpinned(policy: &ServePolicy, service: &Service) -> Option<String> {
     let (spec, (stack, key)) = (service.spec(), stack_and_key(service));
     let lacks_digest = spec.written_image().is_some() && Image::read(spec.image()).exact_digest().is_none();
     (lacks_digest && policy.rule(stack, key) != ImageRule::Ignore).then(|| {
@@ -154,7 +153,7 @@ fn unpinned(policy: &ServePolicy, service: Service<'_>) -> Option<String> {
     })
 }
 
-fn is_paused(ledger: &Ledger, service: Service<'_>) -> bool {
+fn is_paused(ledger: &Ledger, service: &Service) -> bool {
     let (stack, key) = stack_and_key(service);
     ledger.is_paused(stack, key)
 }
@@ -169,8 +168,8 @@ struct Case {
 
 impl Case {
     /// How a service stands with the newest digest. None if it has to be updated now.
-    fn state(self, service: Service<'_>, digest: &str, tried: Option<&ImageState>) -> Option<ImageState> {
-        let has = |spec: Spec<'_>| followed_tag(spec).is_some_and(|(_, own)| own == digest);
+    fn state(self, service: &Service, digest: &str, tried: Option<&ImageState>) -> Option<ImageState> {
+        let has = |spec: &Spec| followed_tag(spec).is_some_and(|(_, own)| own == digest);
         let has_failed = if has(service.spec()) {
             service.update() == UpdateState::Paused
         } else {
@@ -194,8 +193,8 @@ impl Case {
 /// A service that cannot be updated does not hold up the others. `delays` gets why some wait for a later look.
 async fn update_all(
     reconciler: &Reconciler,
-    due: Vec<(&Value, ImageRecord)>,
-    swarm: &Observed,
+    due: Vec<(&Service, ImageRecord)>,
+    swarm: &SwarmSnapshot,
     repositories: &BTreeMap<String, Repository>,
     delays: &mut Vec<String>,
 ) -> Result<u8, Failure> {
@@ -211,24 +210,28 @@ async fn update_all(
             resolved.insert(pinned.clone(), found);
         }
         let ready = match &resolved[&pinned] {
-            Ok(found) => unchanged(reconciler, Service(service)).await.map(|()| found),
+            Ok(found) => unchanged(reconciler, service).await.map(|()| found),
             Err(why) => Err(format!("cannot look up {}: {why}", record.image)),
         };
         let mut delay = |why: String| {
-            delays.push(format!("{}: {why}", name(service)));
+            delays.push(format!("{}: {why}", service.name()));
             reconciler.say(&delays[delays.len() - 1]);
             code = exit::UNREACHABLE;
         };
         let Ok(found) = ready.map_err(&mut delay) else { continue };
-        reconciler.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
-        let change = match with_image(Service(service), &pinned, &found.platforms, &swarm.nodes) {
-            Ok(spec) => Ok(check(reconciler, Service(service), spec).await?),
+        reconciler.say(&format!("{}: updating to {} ({:.19})", service.name(), record.image, record.digest));
+        let change = match with_image(service, &pinned, found, &swarm.members) {
+            Ok(spec) => match decide(reconciler, service, spec).await? {
+                Decision::Allowed(change) => Ok(change),
+                Decision::Refused(refused) => {
+                    for refusal in refused.plan().planned.shown.problems.iter().take(1) {
+                        delay(format!("{}; {}", refusal.message, refusal.help()));
+                    }
+                    continue;
+                }
+            },
             Err(why) => Err(why),
         };
-        if let Some(refusal) = change.iter().find_map(|it| it.planned.shown.problems.first()) {
-            delay(format!("{}; {}", refusal.message, refusal.help()));
-            continue;
-        }
         let updated = match change {
             Ok(change) => match pull(reconciler, &change, &logins).await {
                 Ok(()) => update(reconciler, &change, logins.to(&Image::read(&pinned).registry)).await,
@@ -241,41 +244,38 @@ async fn update_all(
             Err(why) => Err(why),
         };
         if let Err(why) = updated {
-            reconciler.say(&format!("{}: {why}; skep does not try this image again", name(service)));
+            reconciler.say(&format!("{}: {why}; skep does not try this image again", service.name()));
             (record.state, code) = (ImageState::Failed(why), code.max(exit::FAILED));
         }
         reconciler
-            .note(|ledger| drop(ledger.images.insert(name(service).to_owned(), record.clone())))
+            .note(|ledger| drop(ledger.images.insert(service.name().to_owned(), record.clone())))
             .await?;
     }
     Ok(code)
 }
 
 /// Lets the gate judge an update, and logs its warnings.
-async fn check(
+async fn decide(
     reconciler: &Reconciler,
-    service: Service<'_>,
-    spec: Value,
-) -> Result<Checked<StackChange>, Failure> {
-    let (swarm, hosts) = (reconciler.manager.observe().await?, BTreeMap::new());
-    let change = StackChange::replace([(service.0, spec)], &swarm);
-    let mut input =
-        GateInput::new(&swarm, reconciler.installation.settings.layout.clone().unwrap_or_default(), &hosts);
-    input.files = task_files(&*reconciler.nodes, change.forecast(&input, &[]).stopping()).await;
-    let change = skep_gate::check(&change, &input);
-    change
-        .planned
-        .shown
-        .warnings
-        .iter()
-        .for_each(|it| reconciler.say(&format!("{}; {}", it.message, it.help())));
-    Ok(change)
+    service: &Service,
+    spec: Spec,
+) -> Result<Decision<StackChange>, Failure> {
+    let swarm = reconciler.manager.snapshot().await?;
+    let change = StackChange::replace([(service, spec)], &swarm);
+    let layout = reconciler.installation.settings.layout.clone().unwrap_or_default();
+    let no_hosts = BTreeMap::new();
+    let input = GateInput::new(&swarm, layout, &no_hosts);
+    let decision = skep_gate::decide(&change, input, &LimitedNodes(&*reconciler.nodes)).await;
+    for warning in &decision.plan().planned.shown.warnings {
+        reconciler.say(&format!("{}; {}", warning.message, warning.help()));
+    }
+    Ok(decision)
 }
 
 /// Lets the nodes pull the new image, while the old tasks still run.
 async fn pull(
     reconciler: &Reconciler,
-    change: &Checked<StackChange>,
+    change: &Allowed<StackChange>,
     logins: &Logins,
 ) -> Result<(), FetchError> {
     for (image, need) in &change.verdict().needs {
@@ -285,24 +285,19 @@ async fn pull(
 }
 
 /// Fails if the service has changed since the look began.
-async fn unchanged(reconciler: &Reconciler, service: Service<'_>) -> Result<(), String> {
+async fn unchanged(reconciler: &Reconciler, service: &Service) -> Result<(), String> {
     let now = reconciler.manager.api().get("read a service", &format!("/services/{}", service.id())).await;
-    let is_same = Service(&now.map_err(|error| error.to_string())?).spec() == service.spec();
+    let is_same = Service::from(now.map_err(|error| error.to_string())?).spec() == service.spec();
     if is_same { Ok(()) } else { Err("somebody has just changed it".to_owned()) }
 }
 
 /// The specification with another image. Fails if that lacks the architecture of a node that may run the service.
-fn with_image(
-    service: Service<'_>,
-    pinned: &str,
-    platforms: &[Value],
-    nodes: &[Value],
-) -> Result<Value, String> {
-    let mut spec = service.spec().0.clone();
-    EditSpec(&mut spec).set_image(pinned, json!(platforms));
+fn with_image(service: &Service, pinned: &str, found: &Resolved, nodes: &[Member]) -> Result<Spec, String> {
+    let mut spec = service.spec().clone();
+    spec.set_image(pinned, found.platforms.clone().into());
     let after = eligible(&spec, nodes);
-    let before = eligible(service.spec().0, nodes).into_iter().filter(|node| !is_down(node));
-    let lost: Vec<_> = before.filter(|node| !after.contains(node)).map(node_name).collect();
+    let before = eligible(service.spec(), nodes).into_iter().filter(|node| !node.is_down());
+    let lost: Vec<_> = before.filter(|node| !after.contains(node)).map(Member::name).collect();
     if lost.is_empty() {
         Ok(spec)
     } else {
@@ -312,7 +307,7 @@ fn with_image(
 
 async fn update(
     reconciler: &Reconciler,
-    change: &Checked<StackChange>,
+    change: &Allowed<StackChange>,
     login: Option<secrecy::SecretString>,
 ) -> Result<(), String> {
     let reporter = SharedReporter::new(report::reporter(&reconciler.common.printer()));
@@ -325,6 +320,9 @@ async fn update(
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+    use skep_stack::plan::ImageSource;
+
     use skep_docker::{IMAGE, NAMESPACE};
     use skep_world::policy;
 
@@ -345,33 +343,36 @@ mod tests {
         let (old, new) = (service("app:1@old", "", ""), service("app:1@new", "app:1@old", "completed"));
         let back = service("app:1@old", "app:1@new", "rollback_completed");
         let failed = Failed("why".to_owned());
-        assert_eq!(case.state(Service(&old), "new", None), None);
-        assert_eq!(case.state(Service(&new), "new", Some(&failed)), Some(Deployed));
+        assert_eq!(case.state(&old.clone().into(), "new", None), None);
+        assert_eq!(case.state(&new.clone().into(), "new", Some(&failed)), Some(Deployed));
         assert_eq!(
-            case.state(Service(&old), "new", Some(&Deployed)),
+            case.state(&old.clone().into(), "new", Some(&Deployed)),
             Some(Deployed),
             "the user has pinned the old one"
         );
-        assert_eq!(case.state(Service(&old), "new", Some(&failed)), Some(failed.clone()));
-        assert!(matches!(case.state(Service(&back), "new", None), Some(Failed(_))));
+        assert_eq!(case.state(&old.clone().into(), "new", Some(&failed)), Some(failed.clone()));
+        assert!(matches!(case.state(&back.clone().into(), "new", None), Some(Failed(_))));
         assert!(matches!(
-            case.state(Service(&service("app:1@new", "", "paused")), "new", None),
+            case.state(&service("app:1@new", "", "paused").into(), "new", None),
             Some(Failed(_))
         ));
-        assert_eq!(Case { again: true, ..case }.state(Service(&back), "new", Some(&failed)), None);
+        assert_eq!(Case { again: true, ..case }.state(&back.clone().into(), "new", Some(&failed)), None);
         assert_eq!(
-            Case { again: true, ..case }.state(Service(&back), "new", Some(&Deployed)),
+            Case { again: true, ..case }.state(&back.clone().into(), "new", Some(&Deployed)),
             Some(Deployed)
         );
-        assert_eq!(Case { may_change: false, ..case }.state(Service(&old), "new", None), Some(Waiting));
-        assert_eq!(case.state(Service(&old), "new", Some(&Waiting)), None);
-        assert_eq!(Case { rule: ImageRule::Tell, ..case }.state(Service(&old), "new", None), Some(Available));
+        assert_eq!(Case { may_change: false, ..case }.state(&old.clone().into(), "new", None), Some(Waiting));
+        assert_eq!(case.state(&old.clone().into(), "new", Some(&Waiting)), None);
+        assert_eq!(
+            Case { rule: ImageRule::Tell, ..case }.state(&old.clone().into(), "new", None),
+            Some(Available)
+        );
     }
 
     #[test]
     fn only_the_tag_of_the_file_is_followed() {
         let rules = ["app:1@old", "app:10@old", "app@old", "app:1"]
-            .map(|runs| rule(&policy(), Service(&service(runs, "", ""))));
+            .map(|runs| rule(&policy(), &service(runs, "", "").into()));
         assert_eq!(rules, [ImageRule::Update, ImageRule::Ignore, ImageRule::Ignore, ImageRule::Ignore]);
     }
 
@@ -382,10 +383,16 @@ mod tests {
                 json!({ "Hostname": name, "Platform": { "Architecture": arch, "OS": "linux" } });
             json!({ "Description": description, "Status": { "State": "ready" } })
         };
-        let (nodes, service) = ([node("n1", "x86_64"), node("n2", "aarch64")], service("app:1@old", "", ""));
+        let nodes = [node("n1", "x86_64"), node("n2", "aarch64")].map(Member::from);
+        let service = Service::from(service("app:1@old", "", ""));
         let both = ["amd64", "arm64"].map(|arch| json!({ "Architecture": arch, "OS": "linux" }));
-        assert!(with_image(Service(&service), "app:1@new", &both, &nodes).is_ok());
-        let refused = with_image(Service(&service), "app:1@new", &both[..1], &nodes);
+        let found = |platforms: &[Value]| Resolved {
+            digest: String::new(),
+            platforms: platforms.to_vec(),
+            source: ImageSource::Registry,
+        };
+        assert!(with_image(&service, "app:1@new", &found(&both), &nodes).is_ok());
+        let refused = with_image(&service, "app:1@new", &found(&both[..1]), &nodes);
         assert_eq!(refused.unwrap_err(), "the new image lacks the architecture of n2");
     }
 }

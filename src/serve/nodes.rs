@@ -56,7 +56,7 @@ impl Nodes {
         Ok(Self { inventory: inventory(&installation.settings, known), listed, readers })
     }
 
-    /// The swarm's name and the nodes with their roles, as of the last `skep up`: enough for `cluster::View` and
+    /// The swarm's name and the nodes with their roles, as of the last `skep up`: enough for `cluster::ClusterView` and
     /// `Health::findings`. A look may change it.
     pub(super) fn inventory(&self) -> &Inventory {
         &self.inventory

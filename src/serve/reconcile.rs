@@ -7,6 +7,7 @@ use skep_exec::apply::ledger;
 use skep_exec::apply::stack::Manager;
 use skep_exec::download::Mode;
 use skep_inventory::serve::GitRepository;
+use skep_stack::health::is_shut_down;
 use skep_stack::ledger::Ledger;
 
 use super::nodes::SharedNodes;
@@ -107,7 +108,7 @@ impl Reconciler {
 pub(crate) async fn run(common: &Common, scope: Scope) -> Result<u8, Failure> {
     let reconciler = Reconciler::new(common, scope)?;
     lease::release(&reconciler.installation.node).await;
-    if reconciler.manager.running().await.is_ok_and(|swarm| swarm.is_shut_down()) {
+    if reconciler.manager.task_snapshot().await.is_ok_and(|swarm| is_shut_down(&swarm)) {
         reconciler.say("commits and images wait until `skep start`");
         return Ok(exit::OK);
     }

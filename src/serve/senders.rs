@@ -7,8 +7,8 @@ use hyper::HeaderMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_base::words::shortened;
+use skep_docker::text;
 use skep_inventory::serve::{GitAddress, ServePolicy};
-use skep_stack::tasks::text;
 use skep_view::notify::signature::header;
 
 /// The header of a hint that another `skep serve` passes on.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use ring::hmac::{self, Key};
 use serde_json::json;
 use skep_agent::host::hex;
-use skep_docker::{ConfigKind, Spec};
+use skep_docker::ConfigKind;
 use skep_stack::convert::{Content, FileObject, Service, Stack};
 use skep_stack::load::Project;
 
@@ -24,7 +24,7 @@ pub(super) fn keyed_sum(key: &Key, parts: impl IntoIterator<Item = Vec<u8>>) -> 
 pub(super) fn of(key: &Key, (project, stack): &(Project, Stack)) -> BTreeMap<String, String> {
     let sum = |service: &Service| {
         let used = |kind, object: &FileObject| {
-            Spec(&service.spec).template().uses(kind).any(|(name, _)| name == object.name)
+            service.spec().template().uses(kind).any(|(name, _)| name == object.name)
         };
         let configs = stack.configs.iter().filter(|config| used(ConfigKind::Config, config));
         let secrets = stack.secrets.iter().filter(|secret| used(ConfigKind::Secret, secret));

@@ -4,8 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use hyper::{Request, StatusCode, Uri};
-use serde_json::Value;
-use skep_docker::Node;
+use skep_docker::Member;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
 use tokio::time::timeout;
@@ -25,17 +24,17 @@ pub(super) enum Duty {
 }
 
 /// The members of the swarm. Fails if this node's engine cannot deploy.
-pub(super) async fn members() -> Result<Vec<Value>, String> {
-    match timeout(TIME_LIMIT, Manager::local().api().list("list the nodes", "/nodes")).await {
+pub(super) async fn members() -> Result<Vec<Member>, String> {
+    match timeout(TIME_LIMIT, Manager::local().api().members()).await {
         Ok(listed) => listed.map_err(|error| error.to_string()),
         Err(_) => Err("the engine does not list the nodes; the swarm may have no leader".to_owned()),
     }
 }
 
 /// The answer to `/healthz`, which the other instances read too.
-pub(super) fn health(members: &Result<Vec<Value>, String>, node: &NodeName) -> Reply {
+pub(super) fn health(members: &Result<Vec<Member>, String>, node: &NodeName) -> Reply {
     match members {
-        Ok(members) if member(members, node).is_some_and(Node::is_drained) => {
+        Ok(members) if member(members, node).is_some_and(Member::is_drained) => {
             (StatusCode::OK, DRAINED.to_owned())
         }
         Ok(_) => (StatusCode::OK, READY.to_owned()),
@@ -49,7 +48,7 @@ pub(super) fn health(members: &Result<Vec<Value>, String>, node: &NodeName) -> R
 pub(super) async fn duty(Installation { node, settings }: &Installation) -> Result<Duty, String> {
     let members = members().await?;
     let mut listed: Vec<_> = settings.policy.on.iter().map(|name| (name, member(&members, name))).collect();
-    listed.sort_by_key(|(_, member)| member.is_some_and(Node::is_drained));
+    listed.sort_by_key(|(_, member)| member.is_some_and(Member::is_drained));
     for (other, member) in listed.into_iter().take_while(|(name, _)| *name != node) {
         let address = member.and_then(|member| member.manager_address().parse::<SocketAddr>().ok());
         let url = |path| {
@@ -66,6 +65,6 @@ pub(super) async fn duty(Installation { node, settings }: &Installation) -> Resu
     Ok(Duty::Acts)
 }
 
-fn member<'m>(members: &'m [Value], name: &NodeName) -> Option<Node<'m>> {
-    members.iter().map(Node).find(|member| member.inventory_name() == Some(&name.0) && !member.is_down())
+fn member<'m>(members: &'m [Member], name: &NodeName) -> Option<&'m Member> {
+    members.iter().find(|member| member.inventory_name() == Some(&name.0) && !member.is_down())
 }

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::health::Health;
-use skep_plan::cluster::{Finding, View};
+use skep_plan::cluster::{ClusterView, Finding};
 use skep_watch::details::{self, WatcherNote};
 use skep_watch::{Problem, ProblemKind, Subject};
 use tokio::signal::unix::Signal;
@@ -120,7 +120,7 @@ impl<'a> Watcher<'a> {
         let (none, owed, history) = (BTreeSet::new(), BTreeMap::new(), Default::default());
         let blocked = unreachable.keys().filter(|name| self.nodes.lacks_login(name));
         let obstacles = blocked.map(|name| (name.clone(), skep_plan::cluster::Obstacle::Other)).collect();
-        let view = View {
+        let view = ClusterView {
             obstacles: &obstacles,
             password_logins: &BTreeMap::new(),
             inventory: self.nodes.inventory(),

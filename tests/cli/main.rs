@@ -1,5 +1,6 @@
 //! The program `skep` without nodes: its commands, its installation, and sessions with servers on loopback.
 
+mod adapters;
 mod commands;
 mod compose;
 mod fleet;

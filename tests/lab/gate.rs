@@ -18,6 +18,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_node_that_was_cut_off_has_one_writer_on_each_engine", cut_off),
         ("a_long_grace_period_gives_no_second_writer", grace::run),
         ("a_move_needs_the_paths_that_its_service_binds", binds),
+        ("a_restart_and_a_rollback_name_the_node_whose_stick_is_unplugged", unplugged),
         ("two_deployments_at_once_make_one_writer", at_once),
         ("a_service_keeps_its_disk_and_follows_its_stick", hardware),
     ]
@@ -217,6 +218,28 @@ fn renames() {
     deploy(bench, &on("n1"), "").exits(1).prints("/srv/db");
     deploy(bench, &stack("'/srv/db:/db'", ""), "").exits(0);
     has_started(bench, "n2", 2);
+}
+
+/// These commands read no host before they plan.
+fn unplugged() {
+    let bench = &lab("gate-stick");
+    let stick = "devices: {stick: /dev/stick}";
+    for node in ["n1", "n2"] {
+        bench.on(node, "mknod /dev/stick c 10 229");
+    }
+    inventory(bench, [stick, stick], "");
+    skep(bench, "up").exits(0);
+    for version in 1..=2 {
+        let file =
+            stack("", "") + &format!("    devices: [/dev/stick]\n    environment: {{VERSION: {version}}}\n");
+        deploy_on_n2(bench, &file);
+    }
+    let warning = "web_db may move to n1, where /dev/stick is not available";
+    bench.skep(&["stack", "restart", "web"]).exits(1).never(warning);
+    bench.on("n1", "rm /dev/stick");
+    for command in ["restart", "rollback"] {
+        bench.skep(&["stack", command, "web"]).exits(1).prints(warning);
+    }
 }
 
 fn hardware() {

@@ -13,7 +13,7 @@ use skep_agent::facts::{
 use skep_agent::host::Fault;
 use skep_inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName, Position, Role};
 use skep_inventory::serve::{GitRepository, ImageRule, PORT, ServePolicy};
-use skep_plan::cluster::{Choices, Host, NODE_LABEL, SWARM_LABEL, View};
+use skep_plan::cluster::{Choices, ClusterView, Host, NODE_LABEL, SWARM_LABEL};
 
 /// The address of the `n`th node of the inventory, counted from 1: 192.168.2.`n`.
 pub fn ip(n: usize) -> IpAddr {
@@ -77,8 +77,8 @@ impl World {
     }
 
     /// What the planner is given.
-    pub fn view(&self) -> View<'_> {
-        View {
+    pub fn view(&self) -> ClusterView<'_> {
+        ClusterView {
             membership: Default::default(),
             inventory: &self.inventory,
             hosts: &self.hosts,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_docker::{Container, Exec, Info, id, request};
+use skep_docker::{Container, Exec, Info, Member, id, request};
 
 use super::files::remove_all;
 use super::volume::Volume;
@@ -32,8 +32,8 @@ impl LocalEngine<'_> {
     }
 
     /// The nodes of the swarm. Fails unless this is a manager with a leader.
-    pub(super) fn members(self) -> Result<Value, Fault> {
-        http::get(&self.0.path(SOCKET), "/nodes", Duration::from_secs(20)).map_err(fault)
+    pub(super) fn members(self) -> Result<Vec<Member>, Fault> {
+        Ok(Member::all(&self.get("/nodes")?).collect())
     }
 
     /// A running container of a service.

@@ -1,7 +1,5 @@
 //! Notes in the backups which copy of a volume is the real one. The swarm's labels say so too, but are lost with the swarm.
 
-use skep_docker::Node;
-
 use super::files::make_folders;
 use super::folders::{is_folder, labelled_volume};
 use super::job::Worker;
@@ -12,11 +10,10 @@ impl Worker<'_> {
     /// Copies what the labels of the swarm say. Only a manager can read them.
     pub(super) fn note_labels(&mut self) {
         let members = self.engine.members().unwrap_or_default();
-        let members = || members.as_array().into_iter().flatten().map(Node);
-        for member in members() {
+        for member in &members {
             for (key, _) in member.labels().pairs().filter(|(_, value)| *value == "here") {
                 // If several nodes have the label, each has data of its own.
-                let is_only = members().filter(|other| other.labels().get(key).is_some()).count() == 1;
+                let is_only = members.iter().filter(|other| other.labels().get(key).is_some()).count() == 1;
                 if let (Some(volume), Some(node), true) =
                     (labelled_volume(key), member.inventory_name(), is_only)
                 {

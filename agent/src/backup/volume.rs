@@ -69,7 +69,7 @@ pub struct Container {
 }
 
 impl VolumeKind {
-    /// Whether services can be tied to it, and take it along to another node.
+    /// Whether services can be pinned to it, and take it along to another node.
     pub fn is_movable(self) -> bool {
         matches!(self, Self::Local | Self::Folder)
     }
@@ -84,7 +84,7 @@ impl Volume {
         let mut bound = Vec::new();
         for container in skep_docker::Container::all(containers) {
             for mount in container.mounts() {
-                let user = Container::of(container, mount);
+                let user = Container::of(&container, mount);
                 if let Some(volume) = mount.volume().and_then(|name| all.get_mut(name)) {
                     bound.extend(volume.binds.clone().map(|folder| (folder, user.clone())));
                     volume.users.push(user);
@@ -151,7 +151,7 @@ impl Volume {
 }
 
 impl Container {
-    fn of(container: skep_docker::Container<'_>, mount: skep_docker::ContainerMount<'_>) -> Self {
+    fn of(container: &skep_docker::Container, mount: skep_docker::ContainerMount<'_>) -> Self {
         Self {
             id: container.id().to_owned(),
             service: container.service().map(str::to_owned),

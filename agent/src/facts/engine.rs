@@ -112,7 +112,7 @@ fn running(get: &dyn Fn(&str) -> Result<Value, String>, started_unix_ms: i64) ->
     let mut running = answers::info(Info(&info), started_unix_ms)?;
     let reported = Info(&info).swarm().and_then(|swarm| swarm.cluster());
     if let Some((cluster, reported)) = running.swarm.cluster.as_mut().zip(reported) {
-        cluster.nodes = get("/nodes").and_then(|nodes| answers::nodes(&nodes, reported.root()));
+        cluster.nodes = get("/nodes").and_then(|nodes| answers::nodes(&nodes, reported));
     }
     Ok(running)
 }

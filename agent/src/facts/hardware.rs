@@ -49,7 +49,7 @@ pub enum DiskState {
 }
 
 impl Hardware {
-    pub(super) fn read(host: &Host) -> Self {
+    pub(crate) fn read(host: &Host) -> Self {
         let declared: Vec<_> = declared::read(host).into_iter().filter(is_data_disk).collect();
         let table = if declared.is_empty() { Vec::new() } else { mount_table(host, "self") };
         let pool_of = |disk: &Declared| {

@@ -50,7 +50,7 @@ impl OldImages {
     }
 
     /// An image with a plain tag of the user stays: the user has pulled or built it.
-    fn has(&self, image: StoredImage<'_>) -> bool {
+    fn has(&self, image: &StoredImage) -> bool {
         let names = image.names().filter(|name| !is_delivered_as(image, name));
         let digests: Option<Vec<_>> = names.chain([image.id()]).map(Self::digits).collect();
         digests.is_some_and(|digests| {
@@ -61,7 +61,7 @@ impl OldImages {
 }
 
 /// Whether skep has given the image this plain tag. It adds a local name to each such tag.
-fn is_delivered_as(image: StoredImage<'_>, name: &str) -> bool {
+fn is_delivered_as(image: &StoredImage, name: &str) -> bool {
     let Some((repository, tag)) = name.rsplit_once(':') else { return false };
     let start = format!("{repository}:{}", local_tag(Some(tag), ""));
     image.names().any(|other| {
@@ -75,7 +75,7 @@ pub fn local_tag(written: Option<&str>, digits: &str) -> String {
 }
 
 /// A task that has ended. One with an anonymous volume is left to the swarm, which removes both in its own time.
-fn may_go(container: Container<'_>) -> bool {
+fn may_go(container: &Container) -> bool {
     let has_anonymous_volume =
         container.mounts().filter_map(|mount| mount.volume()).any(|name| OldImages::digits(name).is_some());
     container.service().is_some() && container.has_exited() && !has_anonymous_volume
@@ -94,10 +94,10 @@ fn remove(old: &OldImages) -> Result<usize, String> {
     // The swarm may remove the same, or start a task meanwhile. The second list shows what is gone.
     let delete = |path: String| drop(http::send(Path::new(SOCKET), &format!("DELETE {path}"), "", LIMIT));
     let (images, containers) = (get("/images/json")?, get("/containers/json?all=true")?);
-    let chosen: Vec<_> = StoredImage::all(&images).filter(|image| old.has(*image)).collect();
+    let chosen: Vec<_> = StoredImage::all(&images).filter(|image| old.has(image)).collect();
     for image in &chosen {
         let users = || Container::all(&containers).filter(|container| container.image_id() == image.id());
-        if users().all(may_go) {
+        if users().all(|container| may_go(&container)) {
             users().for_each(|container| delete(format!("/containers/{}", container.id())));
             image.names().chain([image.id()]).for_each(|name| delete(format!("/images/{name}")));
         }
@@ -133,7 +133,7 @@ mod tests {
             (&id, vec![], false),
         ] {
             let image = json!({ "Id": format!("sha256:{id}"), "RepoDigests": names });
-            assert_eq!(images.has(StoredImage(&image)), expected, "{image}");
+            assert_eq!(images.has(&StoredImage::from(&image)), expected, "{image}");
         }
     }
 
@@ -148,7 +148,7 @@ mod tests {
             (&json!({}), "exited", "web_data", false),
         ] {
             let container = json!({ "Labels": labels, "State": state, "Mounts": [{ "Name": volume }] });
-            assert_eq!(may_go(Container(&container)), expected, "{container}");
+            assert_eq!(may_go(&Container::from(&container)), expected, "{container}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `skep-agent task-files SERVICE…`: reports what the running tasks of these services have stored on this node.
 //!
-//! The limited login of `skep serve` may run it too. So it takes no path, and reports no name or content of a file.
+//! The limited login of `skep serve` may run it too. So it takes no path, and reports no file but those that the tasks bind.
 
 use std::fs;
 use std::io::{self, Write};
@@ -13,6 +13,8 @@ use skep_docker::Container;
 use super::Streams;
 use crate::backup::folders::{folder_name, is_remote};
 use crate::backup::volume::{Volume, VolumeKind};
+use crate::facts::hardware::Hardware;
+use crate::host::Host;
 use crate::host::http::{self, SOCKET};
 use crate::host::mounts::{self, Row};
 
@@ -35,6 +37,12 @@ pub struct TaskFiles {
     /// Whether a new task waits until its predecessor has ended.
     #[serde(default)]
     pub has_one_writer: bool,
+    /// The paths that the tasks bind, and that are gone. A running task keeps them, but its successor cannot start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_binds: Vec<PathBuf>,
+    /// The disks and devices of the node. None from an older agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hardware: Option<Hardware>,
 }
 
 /// A volume that the engine removes together with its task.
@@ -67,10 +75,13 @@ fn read(services: &[&str]) -> io::Result<TaskFiles> {
     let named = volumes.iter().filter(|volume| volume.kind == VolumeKind::Local);
     let mut paths: Vec<_> = named.map(|volume| (volume.name.clone(), volume.path.clone())).collect();
     let mut anonymous = Vec::new();
+    let mut lost_binds = Vec::new();
     for container in Container::all(&containers) {
         let Some(service) = container.service().filter(|service| services.contains(service)) else {
             continue;
         };
+        let bound = container.mounts().filter(|mount| mount.is_bind()).filter_map(|mount| mount.source());
+        lost_binds.extend(bound.map(PathBuf::from).filter(|path| is_gone(path, &table)));
         for mount in container.mounts().filter(|mount| mount.is_writable()) {
             let volume = volumes.iter().find(|volume| Some(&*volume.name) == mount.volume());
             let folder = volume.map_or_else(|| folder_name(mount.source()?), |volume| volume.binds.clone());
@@ -92,13 +103,28 @@ fn read(services: &[&str]) -> io::Result<TaskFiles> {
     let standalone = Container::all(&containers).filter(|it| it.service().is_none());
     let standalone = standalone.map(|it| it.name().to_owned()).collect();
     let filled = paths.into_iter().map(|(name, _)| name).collect();
-    Ok(TaskFiles { filled, anonymous, standalone, has_one_writer: crate::devices::has_one_writer() })
+    Ok(TaskFiles {
+        filled,
+        anonymous,
+        standalone,
+        has_one_writer: crate::devices::has_one_writer(),
+        lost_binds,
+        hardware: Some(Hardware::read(&Host::real())),
+    })
+}
+
+/// Whether a path does not exist. That is not known on a file server, because its mount may hang.
+fn is_gone(path: &Path, table: &[Row]) -> bool {
+    is_local(path, table) && path.try_exists().is_ok_and(|exists| !exists)
+}
+
+fn is_local(path: &Path, table: &[Row]) -> bool {
+    !mounts::covering(table, path).is_some_and(|row| is_remote(&row.info.fstype))
 }
 
 /// The number and the size of the files at a path. It does not enter the mounts of file servers, which may hang.
 fn count(path: &Path, most: u64, table: &[Row]) -> (u64, u64) {
-    let is_local =
-        |path: &PathBuf| !mounts::covering(table, path).is_some_and(|row| is_remote(&row.info.fstype));
+    let is_local = |path: &PathBuf| is_local(path, table);
     let real = Some(path.to_owned()).filter(is_local).and_then(|path| fs::canonicalize(path).ok());
     let (mut open, mut files, mut bytes) = (Vec::from_iter(real), 0, 0);
     while let Some(path) = open.pop().filter(|_| files < most) {

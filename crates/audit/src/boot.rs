@@ -2,7 +2,7 @@
 
 use skep_agent::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT, RESIZE};
 use skep_agent::resource::wizard::{MARKER, preset_password};
-use skep_plan::cluster::{View, open_hosts};
+use skep_plan::cluster::{ClusterView, open_hosts};
 use skep_plan::rules::{joined_or, on_host, or_ok};
 
 use super::{Check, Family, Finding, InspectedHost, Severity};
@@ -88,7 +88,7 @@ fn reboot(subject: &InspectedHost<'_>) -> Vec<Finding> {
     })
 }
 
-fn first_boot(view: &View<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
+fn first_boot(view: &ClusterView<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     let (boot, name) = (&subject.inspection.boot, &subject.node.name);
     let open = open_hosts::left_open(view).into_iter().find(|open| open.node.name == *name);
     let password = open.iter().filter(|open| open.has_known_password()).map(|open| {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skep_agent::host::Fault;
 use skep_agent::resource::Change;
 use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::cluster::{Finding, View};
+use skep_plan::cluster::{ClusterView, Finding};
 use skep_plan::plan::{Action, Plan};
 use skep_plan::rules::InspectedHost;
 
@@ -17,7 +17,7 @@ use super::services::Services;
 #[derive(Debug)]
 pub struct CheckInput<'a> {
     /// The inventory and the hosts, as a plan sees them.
-    pub view: &'a View<'a>,
+    pub view: &'a ClusterView<'a>,
     /// What `skep up` would do on all nodes, whatever `--limit` says. `None` if no plan was made.
     pub plan: Option<&'a Plan>,
     /// Nodes that did not answer, and why.

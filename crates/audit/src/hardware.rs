@@ -1,5 +1,6 @@
 //! Whether the disks and devices of the nodes are there.
 
+use skep_docker::Spec;
 use skep_plan::cluster::hardware::{needed_disks, of_devices, of_disk};
 
 use crate::{Check, CheckInput, Family, Finding};
@@ -16,8 +17,8 @@ pub(crate) const HARDWARE: Check = Check {
 };
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let services = case.services.into_iter().flatten().flat_map(|swarm| &swarm.services);
-    let mounts = services.flat_map(|service| skep_docker::Service(service).spec().mounts());
+    let swarm = case.swarm().unwrap_or_default();
+    let mounts = swarm.specs().flat_map(Spec::mounts);
     let bound: Vec<_> = mounts.filter_map(|mount| Some(mount.path_of_node()?.into())).collect();
     let disks = case.each(|subject| {
         let name = &subject.node.name;

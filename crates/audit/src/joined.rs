@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_agent::facts::inspection::Network;
 use skep_agent::facts::{Inspection, Surroundings};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{Host, View};
+use skep_plan::cluster::{ClusterView, Host};
 
 use super::{Check, CheckInput, Finding, Reach, Severity, engine, network, swarm};
 
@@ -19,9 +19,9 @@ const OF_EACH: &[&Check] = &[&swarm::underlay::UNDERLAY, &engine::pools::POOLS];
 /// `reach` is about the same nodes.
 ///
 /// A host that was not inspected counts as a host without a packet filter.
-pub fn findings(view: &View<'_>, reach: &Reach, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
+pub fn findings(view: &ClusterView<'_>, reach: &Reach, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
     let hosts = inspected(view.hosts);
-    let view = View { hosts: &hosts, ..view.clone() };
+    let view = ClusterView { hosts: &hosts, ..view.clone() };
     let unreachable = &BTreeMap::new();
     let case =
         CheckInput { plan: None, view: &view, unreachable, reach: Some(reach), deep: None, services: None };

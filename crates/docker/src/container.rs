@@ -3,159 +3,148 @@
 use serde_json::Value;
 
 use crate::Labels;
-use crate::json::{items, text, texts};
+use crate::json::{items, owned, text, texts};
 use crate::labels::SERVICE;
 
-view! {
-    /// An item of `/containers/json`.
-    Container
+states! {
+    /// What a container does.
+    ContainerState {
+        /// It has never been started.
+        Created = "created",
+        /// Its processes run.
+        Running = "running",
+        /// Its processes are frozen.
+        Paused = "paused",
+        /// The engine is about to start it again.
+        Restarting = "restarting",
+        /// It has run, and has ended.
+        Exited = "exited",
+    }
 }
 
-impl<'a> Container<'a> {
+/// An item of `/containers/json`.
+#[derive(Debug)]
+pub struct Container {
+    id: String,
+    name: String,
+    image: String,
+    image_id: String,
+    state: ContainerState,
+    /// The state for people, such as `Up 2 seconds (health: starting)`. Only it has the health and the exit code.
+    status: String,
+    /// In seconds since 1970.
+    created: Option<i64>,
+    labels: Value,
+    ports: Value,
+    networks: Value,
+    mounts: Value,
+}
+
+impl From<&Value> for Container {
+    fn from(json: &Value) -> Self {
+        // Links of other containers give it more names, with a slash in them.
+        let mut names = texts(&json["Names"]).map(|name| name.trim_start_matches('/'));
+        Self {
+            id: owned(&json["Id"]),
+            name: names.find(|name| !name.contains('/')).unwrap_or_default().to_owned(),
+            image: owned(&json["Image"]),
+            image_id: owned(&json["ImageID"]),
+            state: ContainerState::read(text(&json["State"])),
+            status: owned(&json["Status"]),
+            created: json["Created"].as_i64(),
+            labels: json["Labels"].clone(),
+            ports: json["Ports"].clone(),
+            networks: json["NetworkSettings"]["Networks"].clone(),
+            mounts: json["Mounts"].clone(),
+        }
+    }
+}
+
+impl Container {
     /// The items of such a list.
-    pub fn all(list: &'a Value) -> impl Iterator<Item = Self> {
-        items(list).map(Self)
+    pub fn all(list: &Value) -> impl Iterator<Item = Self> {
+        items(list).map(Self::from)
     }
 
     /// Its ID.
-    pub fn id(self) -> &'a str {
-        text(&self.0["Id"])
+    pub fn id(&self) -> &str {
+        &self.id
     }
 
-    /// Its own name. Links of other containers give it more names, with a slash in them.
-    pub fn name(self) -> &'a str {
-        let mut names = texts(&self.0["Names"]).map(|name| name.trim_start_matches('/'));
-        names.find(|name| !name.contains('/')).unwrap_or_default()
+    /// Its own name.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Its labels.
+    pub fn labels(&self) -> Labels<'_> {
+        Labels(&self.labels)
     }
 
     /// Its service. None if it is not a task.
-    pub fn service(self) -> Option<&'a str> {
-        Labels::of(self.0).get(SERVICE)
-    }
-
-    /// Whether its health check has yet to give its first result.
-    pub fn awaits_health(self) -> bool {
-        text(&self.0["Status"]).ends_with("(health: starting)")
+    pub fn service(&self) -> Option<&str> {
+        self.labels().get(SERVICE)
     }
 
     /// The name of its image.
-    pub fn image(self) -> &'a str {
-        text(&self.0["Image"])
+    pub fn image(&self) -> &str {
+        &self.image
     }
 
     /// The ID of its image.
-    pub fn image_id(self) -> &'a str {
-        text(&self.0["ImageID"])
+    pub fn image_id(&self) -> &str {
+        &self.image_id
     }
 
     /// Whether it runs, and is not frozen.
-    pub fn is_running(self) -> bool {
-        self.0["State"] == "running"
-    }
-
-    /// Whether it has run, and has ended.
-    pub fn has_exited(self) -> bool {
-        self.0["State"] == "exited"
-    }
-
-    /// When it was created, in seconds since 1970. None if it has been started.
-    pub fn waits_since(self) -> Option<i64> {
-        self.0["Created"].as_i64().filter(|_| self.0["State"] == "created")
-    }
-
-    /// Its ports of the host, such as `53/udp`.
-    pub fn ports(self) -> impl Iterator<Item = String> {
-        items(&self.0["Ports"]).map(|port| format!("{}/{}", port["PublicPort"], text(&port["Type"])))
-    }
-
-    /// The names and IDs of its networks.
-    pub fn networks(self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let all = self.0["NetworkSettings"]["Networks"].as_object().into_iter().flatten();
-        all.map(|(name, endpoint)| (name.as_str(), text(&endpoint["NetworkID"])))
-    }
-
-    /// Whether it has ended with 0.
-    pub fn has_succeeded(self) -> bool {
-        text(&self.0["Status"]).starts_with("Exited (0)")
+    pub fn is_running(&self) -> bool {
+        self.state == ContainerState::Running
     }
 
     /// Whether it is frozen.
-    pub fn is_paused(self) -> bool {
-        self.0["State"] == "paused"
+    pub fn is_paused(&self) -> bool {
+        self.state == ContainerState::Paused
     }
 
     /// Whether it has processes, frozen or not.
-    pub fn is_alive(self) -> bool {
-        self.is_running() || self.is_paused() || self.0["State"] == "restarting"
+    pub fn is_alive(&self) -> bool {
+        matches!(self.state, ContainerState::Running | ContainerState::Paused | ContainerState::Restarting)
+    }
+
+    /// Whether it has run, and has ended.
+    pub fn has_exited(&self) -> bool {
+        self.state == ContainerState::Exited
+    }
+
+    /// Whether it has ended with 0.
+    pub fn has_succeeded(&self) -> bool {
+        self.status.starts_with("Exited (0)")
+    }
+
+    /// Whether its health check has yet to give its first result.
+    pub fn awaits_health(&self) -> bool {
+        self.status.ends_with("(health: starting)")
+    }
+
+    /// When it was created, in seconds since 1970. None if it has been started.
+    pub fn waits_since(&self) -> Option<i64> {
+        if self.state == ContainerState::Created { self.created } else { None }
+    }
+
+    /// Its ports of the host, such as `53/udp`.
+    pub fn ports(&self) -> impl Iterator<Item = String> {
+        items(&self.ports).map(|port| format!("{}/{}", port["PublicPort"], text(&port["Type"])))
+    }
+
+    /// The names and IDs of its networks.
+    pub fn networks(&self) -> impl Iterator<Item = (&str, &str)> {
+        let all = self.networks.as_object().into_iter().flatten();
+        all.map(|(name, endpoint)| (name.as_str(), text(&endpoint["NetworkID"])))
     }
 
     /// Its mounts.
-    pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
-        items(&self.0["Mounts"]).map(ContainerMount)
-    }
-}
-
-view! {
-    /// A container as the engine keeps it on its disk, in `config.v2.json`.
-    ContainerFile
-}
-
-impl<'a> ContainerFile<'a> {
-    /// Its own name.
-    pub fn name(self) -> &'a str {
-        text(&self.0["Name"]).trim_start_matches('/')
-    }
-
-    /// Its service. None if it is not a task.
-    pub fn service(self) -> Option<&'a str> {
-        Labels(&self.0["Config"]["Labels"]).get(SERVICE)
-    }
-
-    /// The value of one of its labels.
-    pub fn label(self, key: &str) -> Option<&'a str> {
-        Labels(&self.0["Config"]["Labels"]).get(key)
-    }
-
-    /// The name that a task shares with its predecessors, such as `web_db.1`. None if it is not a task.
-    pub fn slot(self) -> Option<&'a str> {
-        Some(Labels(&self.0["Config"]["Labels"]).get("com.docker.swarm.task.name")?.rsplit_once('.')?.0)
-    }
-
-    /// Its image without tag and digest, and then its command.
-    pub fn program(self) -> Vec<&'a str> {
-        let image = text(&self.0["Config"]["Image"]).split('@').next().unwrap_or_default();
-        let image = image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |it| it.0);
-        [image, text(&self.0["Path"])].into_iter().chain(texts(&self.0["Args"])).collect()
-    }
-
-    /// Whether the engine has sent it the signal to stop.
-    pub fn was_told_to_stop(self) -> bool {
-        self.0["HasBeenManuallyStopped"] == true
-    }
-
-    /// Whether it runs. None if the file does not say.
-    pub fn is_running(self) -> Option<bool> {
-        self.0["State"]["Running"].as_bool()
-    }
-
-    /// Whether the engine is about to start it again.
-    pub fn is_restarting(self) -> bool {
-        self.0["State"]["Restarting"] == true
-    }
-
-    /// Its first process, while it runs.
-    pub fn pid(self) -> Option<u64> {
-        self.0["State"]["Pid"].as_u64().filter(|_| self.is_running() == Some(true))
-    }
-
-    /// The last exit code of that process.
-    pub fn exit_code(self) -> Option<i64> {
-        self.0["State"]["ExitCode"].as_i64()
-    }
-
-    /// Its mounts.
-    pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
-        self.0["MountPoints"].as_object().into_iter().flat_map(|all| all.values()).map(ContainerMount)
+    pub fn mounts(&self) -> impl Iterator<Item = ContainerMount<'_>> {
+        items(&self.mounts).map(ContainerMount)
     }
 }
 

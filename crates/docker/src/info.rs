@@ -174,7 +174,7 @@ impl<'a> ClusterInfo<'a> {
     }
 
     /// The root of its certificates.
-    pub fn root(self) -> &'a Value {
+    pub(crate) fn root(self) -> &'a Value {
         &self.0["TLSInfo"]
     }
 }

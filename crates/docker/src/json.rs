@@ -12,7 +12,18 @@ pub fn id(object: &Value) -> &str {
     text(object.get("ID").unwrap_or(&object["Id"]))
 }
 
-pub(crate) fn items(list: &Value) -> std::slice::Iter<'_, Value> {
+/// Reads the items of a list as objects of one kind.
+pub fn read_all<T: From<Value>>(list: impl IntoIterator<Item = Value>) -> Vec<T> {
+    list.into_iter().map(T::from).collect()
+}
+
+/// A copy of the text of a value.
+pub(crate) fn owned(value: &Value) -> String {
+    text(value).to_owned()
+}
+
+/// The items of a list. Any other value has none.
+pub fn items(list: &Value) -> std::slice::Iter<'_, Value> {
     list.as_array().map_or(&[][..], Vec::as_slice).iter()
 }
 

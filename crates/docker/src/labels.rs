@@ -28,7 +28,7 @@ view! {
 }
 
 impl<'a> Labels<'a> {
-    /// Those of a service, config, secret or network.
+    /// Those in the JSON of any object.
     pub fn of(object: &'a Value) -> Self {
         Self(&object.get("Spec").unwrap_or(object)["Labels"])
     }
@@ -52,4 +52,16 @@ impl<'a> Labels<'a> {
     pub fn stack(self) -> Option<&'a str> {
         self.get(NAMESPACE)
     }
+}
+
+/// An object that may belong to a stack.
+pub trait Labelled {
+    /// The stack that its label names.
+    fn stack(&self) -> Option<&str>;
+}
+
+/// The objects of a list that belong to a stack.
+pub fn of_stack<'l, T: Labelled>(list: &'l [T], stack: &str) -> impl Iterator<Item = &'l T> + use<'l, T> {
+    let stack = stack.to_owned();
+    list.iter().filter(move |object| object.stack() == Some(&stack))
 }

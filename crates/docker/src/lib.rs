@@ -1,9 +1,11 @@
-//! Typed views of Docker's objects. With the conversion of compose files and its inverse, this is the only place that
-//! names the fields of the engine's API.
+//! Docker's objects as types. With the conversion of compose files and its inverse, this is the only place that names the
+//! fields of the engine's API.
 //!
-//! A view borrows the JSON as the engine sent it: `Service(&json).spec().image()`. So a service that skep changes and
-//! sends back keeps the fields that skep does not know, and two specifications can be compared exactly. A missing field
-//! reads as empty, `false` or `None`.
+//! Services, tasks, members, networks, configs and containers are read once, with `From<Value>`. A missing field reads as
+//! empty, `false` or `None`. An object keeps its JSON only to give it back whole.
+//!
+//! A `Spec` stays a document: a service that skep changes and sends back must keep the fields that skep does not know, and
+//! the swarm compares specifications exactly. Views such as `Mount<'_>` borrow a part of such a document.
 
 /// Declares a view of JSON.
 macro_rules! view {
@@ -14,23 +16,83 @@ macro_rules! view {
     };
 }
 
+/// Declares the states of an object, each with the engine's word for it.
+macro_rules! states {
+    ($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $state:ident = $word:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum $name {
+            $($(#[$about])* $state,)*
+            /// The engine does not know it, or has a word that skep does not know.
+            Unknown,
+        }
+
+        impl $name {
+            /// The state with this word.
+            pub fn read(word: &str) -> Self {
+                match word {
+                    $($word => Self::$state,)*
+                    _ => Self::Unknown,
+                }
+            }
+
+            /// The engine's word.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$state => $word,)*
+                    Self::Unknown => "unknown",
+                }
+            }
+        }
+
+        impl std::fmt::Display for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.pad(self.as_str())
+            }
+        }
+    };
+}
+
+/// Lets an object give back the JSON in its field `json`.
+macro_rules! keeps_json {
+    ($name:ident) => {
+        impl $name {
+            /// The object as the engine has sent it.
+            pub fn json(&self) -> &serde_json::Value {
+                &self.json
+            }
+
+            /// Changes its JSON and reads it again, so that both always agree.
+            pub fn edit(&mut self, change: impl FnOnce(&mut serde_json::Value)) {
+                let mut json = self.json().clone();
+                change(&mut json);
+                *self = Self::from(json);
+            }
+        }
+    };
+}
+
 mod container;
+mod container_file;
 mod info;
 mod json;
 mod labels;
+mod member;
 pub mod member_file;
-mod node;
+mod platform;
 pub mod request;
 mod stored_image;
 #[cfg(feature = "controller")]
 mod swarm;
 mod volume;
 
-pub use container::{Container, ContainerFile, ContainerMount, Exec};
+pub use container::{Container, ContainerMount, ContainerState, Exec};
+pub use container_file::ContainerFile;
 pub use info::{ClusterInfo, Info, Membership};
-pub use json::{id, text};
-pub use labels::{COMPOSE_PROJECT, IMAGE, Labels, NAMESPACE, NODE_LABEL, VERSION_OF};
-pub use node::{Node, Platform};
+pub use json::{id, items, read_all, text};
+pub use labels::{COMPOSE_PROJECT, IMAGE, Labelled, Labels, NAMESPACE, NODE_LABEL, VERSION_OF, of_stack};
+pub use member::{Availability, Member, MemberRole, MemberState, Reachability};
+pub use platform::Platform;
 pub use stored_image::StoredImage;
 #[cfg(feature = "controller")]
 pub use swarm::*;

@@ -2,31 +2,45 @@
 
 use serde_json::Value;
 
-use crate::json::{items, text, texts};
+use crate::json::{items, owned, texts};
 
-view! {
-    /// An item of `/images/json`.
-    StoredImage
+/// An item of `/images/json`.
+#[derive(Debug)]
+pub struct StoredImage {
+    id: String,
+    names: Vec<String>,
+    bytes: u64,
 }
 
-impl<'a> StoredImage<'a> {
+impl From<&Value> for StoredImage {
+    fn from(json: &Value) -> Self {
+        let names = texts(&json["RepoTags"]).chain(texts(&json["RepoDigests"]));
+        Self {
+            id: owned(&json["Id"]),
+            names: names.filter(|name| !name.starts_with('<')).map(str::to_owned).collect(),
+            bytes: json["Size"].as_u64().unwrap_or_default(),
+        }
+    }
+}
+
+impl StoredImage {
     /// The items of such a list.
-    pub fn all(list: &'a Value) -> impl Iterator<Item = Self> {
-        items(list).map(Self)
+    pub fn all(list: &Value) -> impl Iterator<Item = Self> {
+        items(list).map(Self::from)
     }
 
-    /// Its ID.
-    pub fn id(self) -> &'a str {
-        text(&self.0["Id"])
+    /// Its ID in the engine.
+    pub fn id(&self) -> &str {
+        &self.id
     }
 
     /// Its names with tags, then those with digests.
-    pub fn names(self) -> impl Iterator<Item = &'a str> {
-        texts(&self.0["RepoTags"]).chain(texts(&self.0["RepoDigests"])).filter(|name| !name.starts_with('<'))
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.names.iter().map(String::as_str)
     }
 
     /// Its size. Layers that it shares with other images count too.
-    pub fn bytes(self) -> u64 {
-        self.0["Size"].as_u64().unwrap_or_default()
+    pub fn bytes(&self) -> u64 {
+        self.bytes
     }
 }

@@ -9,13 +9,14 @@ mod network;
 mod plugin;
 mod port;
 mod service;
+mod snapshot;
 mod spec;
 mod task;
+mod template;
 
 use std::time::Duration;
 
 pub use config::{Config, ConfigKind};
-pub use edit::EditSpec;
 pub use image::{Credentials, Distribution};
 use jiff::Timestamp;
 pub use mount::{Mount, MountKind};
@@ -24,8 +25,10 @@ pub use plugin::{Plugin, Right};
 pub use port::Port;
 use serde_json::Value;
 pub use service::{Rollback, Service, UpdateState};
-pub use spec::{Feature, Spec, Template};
-pub use task::Task;
+pub use snapshot::SwarmSnapshot;
+pub use spec::{Feature, Spec};
+pub use task::{Task, TaskState};
+pub use template::Template;
 
 use crate::json::text;
 
@@ -37,11 +40,6 @@ pub fn time(value: &Value) -> Timestamp {
 /// A duration, which engines give in nanoseconds. None for 0.
 pub fn duration(value: &Value) -> Option<Duration> {
     value.as_u64().filter(|nanoseconds| *nanoseconds > 0).map(Duration::from_nanos)
-}
-
-/// The name of a service, config or secret.
-pub fn name(object: &Value) -> &str {
-    text(&object["Spec"]["Name"])
 }
 
 /// The architecture in the answer to `/version`, as images name it.
@@ -57,6 +55,12 @@ pub fn unlock_key(answer: &Value) -> Option<&str> {
 /// The number that an update of an object must name, so that it does not overwrite another update.
 fn version(object: &Value) -> u64 {
     object["Version"]["Index"].as_u64().unwrap_or_default()
+}
+
+/// The number of a job's run, in a task or in the status of a service. The engine leaves out the number 0.
+fn job_run(object: &Value) -> Option<u64> {
+    let iteration = object.get("JobIteration").filter(|iteration| !iteration.is_null())?;
+    Some(iteration["Index"].as_u64().unwrap_or_default())
 }
 
 fn filled(value: &Value) -> Option<&str> {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_docker::{Container, Labels, request};
+use skep_docker::{Container, StoredImage, request};
 use tokio::time::sleep;
 
 use super::{Api, Error};
@@ -12,9 +12,20 @@ use super::{Api, Error};
 const NOT_MODIFIED: u16 = 304;
 
 impl Api {
+    /// What the engine says about itself, for [`skep_docker::Info`].
+    pub async fn info(&self) -> Result<Value, Error> {
+        self.get("describe itself", "/info").await
+    }
+
+    /// All images.
+    pub async fn stored_images(&self) -> Result<Vec<StoredImage>, Error> {
+        Ok(self.list("list the images", "/images/json").await?.iter().map(StoredImage::from).collect())
+    }
+
     /// All containers, also those that have ended.
-    pub async fn containers(&self) -> Result<Vec<Value>, Error> {
-        self.list("list the containers", "/containers/json?all=1").await
+    pub async fn all_containers(&self) -> Result<Vec<Container>, Error> {
+        let listed = self.list("list the containers", "/containers/json?all=1").await?;
+        Ok(listed.iter().map(Container::from).collect())
     }
 
     /// Stops a container for good: it loses its restart policy first, so no reboot starts it again.
@@ -32,8 +43,8 @@ impl Api {
     /// Stops the tasks of an earlier membership. An engine whose swarm mode has failed leaves without stopping them, and
     /// they would run beside their successors. Only for an engine that is in no swarm.
     pub async fn stop_left_tasks(&self) -> Result<(), Error> {
-        let all = self.containers().await?;
-        for task in all.iter().map(Container).filter(|one| one.service().is_some() && one.is_alive()) {
+        let all = self.all_containers().await?;
+        for task in all.iter().filter(|one| one.service().is_some() && one.is_alive()) {
             self.retire(task.id()).await?;
         }
         Ok(())
@@ -58,9 +69,9 @@ impl Api {
 
     /// Waits until these containers are healthy or unhealthy, but no longer than a minute.
     pub async fn await_health(&self, ids: &[&str]) -> Result<(), Error> {
-        let is_starting = |one: Container<'_>| ids.contains(&one.id()) && one.awaits_health();
+        let is_starting = |one: &Container| ids.contains(&one.id()) && one.awaits_health();
         for _ in 0..240 {
-            if !self.containers().await?.iter().map(Container).any(is_starting) {
+            if !self.all_containers().await?.iter().any(is_starting) {
                 break;
             }
             sleep(Duration::from_millis(250)).await;
@@ -70,10 +81,10 @@ impl Api {
 
     /// Waits until this engine has no task of a stack that runs or may still start. The managers forget a task earlier.
     pub async fn await_no_task_of(&self, stack: &str) -> Result<(), Error> {
-        let is_left = |one: Container<'_>| {
-            Labels::of(one.0).stack() == Some(stack) && (one.is_alive() || one.waits_since().is_some())
+        let is_left = |one: &Container| {
+            one.labels().stack() == Some(stack) && (one.is_alive() || one.waits_since().is_some())
         };
-        let look = async || Ok((!self.containers().await?.iter().map(Container).any(is_left)).then_some(()));
+        let look = async || Ok((!self.all_containers().await?.iter().any(is_left)).then_some(()));
         self.limits.drained("stop all tasks", look).await
     }
 

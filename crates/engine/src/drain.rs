@@ -91,8 +91,9 @@ impl Engine {
 
     async fn tasks_at_work(&self, node_id: &str) -> Result<usize, Error> {
         let filters = query(&json!({ "node": [node_id] }).to_string());
-        let tasks = self.api.list("list the node's tasks", &format!("/tasks?filters={filters}")).await?;
-        Ok(tasks.iter().filter(|task| Task(task).is_at_work()).count())
+        let tasks: Vec<Task> =
+            self.api.objects("list the node's tasks", &format!("/tasks?filters={filters}")).await?;
+        Ok(tasks.iter().filter(|task| task.is_at_work()).count())
     }
 }
 

@@ -1,34 +1,42 @@
 //! Reads what the swarm runs, and waits until it runs again after a drain.
 
-use skep_stack::plan::Observed;
+use serde_json::Value;
+use skep_docker::{Member, Network, SwarmSnapshot, Task, read_all};
 use skep_stack::recovery::{self, Running};
 
 use super::{Api, Engine, Error};
 
 impl Api {
-    /// Lists the services, tasks and nodes. The engine must be a manager.
-    pub async fn running(&self) -> Result<Observed, Error> {
-        let mut observed = Observed {
-            services: self.list("list the services", "/services").await?,
-            tasks: self.list("list the tasks", "/tasks").await?,
-            nodes: self.list("list the nodes", "/nodes").await?,
+    /// Lists the services, tasks and members. The engine must be a manager.
+    pub async fn task_snapshot(&self) -> Result<SwarmSnapshot, Error> {
+        let mut swarm = SwarmSnapshot {
+            services: self.objects("list the services", "/services").await?,
+            tasks: self.objects("list the tasks", "/tasks").await?,
+            members: self.members().await?,
             at: jiff::Timestamp::now(),
-            ..Observed::default()
+            ..SwarmSnapshot::default()
         };
         // Only the networks show why a task gets no addresses.
-        if observed.tasks.iter().any(|task| skep_docker::Task(task).is_unallocated()) {
-            observed.networks = self.networks().await?;
+        if swarm.tasks.iter().any(Task::is_unallocated) {
+            swarm.networks = self.swarm_networks().await?;
         }
-        Ok(observed)
+        Ok(swarm)
+    }
+
+    /// The members of the swarm.
+    pub async fn members(&self) -> Result<Vec<Member>, Error> {
+        self.objects("list the nodes", "/nodes").await
     }
 
     /// The networks of the swarm.
-    pub async fn networks(&self) -> Result<Vec<serde_json::Value>, Error> {
-        self.list(
-            "list the networks",
-            &format!("/networks?filters={}", super::query(r#"{"scope":["swarm"]}"#)),
-        )
-        .await
+    pub async fn swarm_networks(&self) -> Result<Vec<Network>, Error> {
+        let path = format!("/networks?filters={}", super::query(r#"{"scope":["swarm"]}"#));
+        self.objects("list the networks", &path).await
+    }
+
+    /// Reads a list of objects of one kind.
+    pub async fn objects<T: From<Value>>(&self, doing: &'static str, path: &str) -> Result<Vec<T>, Error> {
+        self.list(doing, path).await.map(read_all)
     }
 }
 
@@ -38,7 +46,7 @@ impl Engine {
     /// # Errors
     /// If the engine is not a manager or the swarm has no leader.
     pub async fn running_tasks(&self) -> Result<Running, Error> {
-        Ok(recovery::running(&self.api.running().await?))
+        Ok(recovery::running(&self.api.task_snapshot().await?))
     }
 
     /// Waits until as many tasks run as `before`, or as many as are still wanted. With `moved`, ignores tasks that no
@@ -47,8 +55,9 @@ impl Engine {
     /// # Errors
     /// Fails if the tasks do not run in time.
     pub async fn await_tasks(&self, before: &Running, moved: bool) -> Result<(), Error> {
-        let are_back =
-            async || Ok(recovery::short(before, &self.api.running().await?, moved).is_empty().then_some(()));
+        let are_back = async || {
+            Ok(recovery::short(before, &self.api.task_snapshot().await?, moved).is_empty().then_some(()))
+        };
         self.limits.drained("run the services' tasks again", are_back).await
     }
 }

@@ -54,7 +54,7 @@ impl Api {
     /// If the engine does not answer.
     pub async fn standalone_containers_with(&self, volume: &str) -> Result<Vec<String>, Error> {
         let containers = self.containers_with(volume, true).await?;
-        let standalone = containers.iter().map(Container).filter(|container| container.service().is_none());
+        let standalone = containers.iter().filter(|container| container.service().is_none());
         Ok(standalone.map(|container| container.name().to_owned()).collect())
     }
 
@@ -64,7 +64,6 @@ impl Api {
     /// If the engine refuses, for example because a running task or any other container has the volume.
     pub async fn remove_volume(&self, name: &str) -> Result<(), Error> {
         for container in self.containers_with(name, true).await? {
-            let container = Container(&container);
             if container.service().is_some() && !container.is_running() {
                 self.delete("remove an ended container", &format!("/containers/{}", container.id())).await?;
             }
@@ -72,8 +71,9 @@ impl Api {
         self.delete("remove the volume", &format!("/volumes/{}", query(name))).await
     }
 
-    async fn containers_with(&self, volume: &str, ended: bool) -> Result<Vec<Value>, Error> {
+    async fn containers_with(&self, volume: &str, ended: bool) -> Result<Vec<Container>, Error> {
         let filters = query(&serde_json::json!({"volume": [volume]}).to_string());
-        self.list("list the containers", &format!("/containers/json?all={ended}&filters={filters}")).await
+        let path = format!("/containers/json?all={ended}&filters={filters}");
+        Ok(self.list("list the containers", &path).await?.iter().map(Container::from).collect())
     }
 }

@@ -46,7 +46,7 @@ use futures_util::future::join_all;
 use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Progress, Receipt};
 use skep_event::{Event, Sink};
-use skep_gate::{Checked, HandOver};
+use skep_gate::{Allowed, HandOver};
 use skep_inventory::model::{Inventory, NodeName, When};
 use skep_plan::plan::swarm::SwarmReceipt;
 use skep_plan::plan::{Action, Exclusion, Phase, PhaseName, Plan, Step, Turn};
@@ -131,8 +131,8 @@ pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
 pub type Restarted = (NodeName, oneshot::Sender<Result<(), Fault>>);
 
 /// Executes a plan. The step that restarts the engine of a member waits for the answer of `restarted`.
-pub async fn execute_checked(
-    plan: &Checked<Plan>,
+pub async fn execute_allowed(
+    plan: &Allowed<Plan>,
     means: ExecuteOptions<'_>,
     restarted: mpsc::UnboundedSender<Restarted>,
 ) -> Accounts {

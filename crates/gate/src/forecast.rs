@@ -2,17 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-use skep_docker::{Node, Service, Spec};
+use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::plan::Step;
 use skep_plan::plan::task_effect::Absence;
 use skep_stack::image_needs::Needs;
 use skep_stack::image_store::Store;
-use skep_stack::placement::eligible;
-use skep_stack::plan::Observed;
+use skep_stack::placement::may_start_on;
 use skep_stack::twins::program;
 use skep_volumes::left_behind::Departure;
+use std::path::Path;
 
 use super::removed_files::RemovedFiles;
 
@@ -23,7 +22,7 @@ pub(super) type Nodes = BTreeSet<NodeName>;
 pub struct Forecast {
     pub(super) disruptions: Vec<Disruption>,
     /// The members afterwards.
-    pub(super) members: Vec<Value>,
+    pub(super) members: Vec<Member>,
     /// Each step at which the tasks of a node stop.
     pub(super) stops: Vec<Stop>,
     /// The volumes and folders that become the real copies on a node.
@@ -31,11 +30,10 @@ pub struct Forecast {
     /// The services that must run for the plan to succeed.
     pub(super) awaited: Vec<String>,
     /// The specifications of the services that keep running, although their files no longer have them.
-    pub(super) orphans: Vec<Value>,
+    pub(super) orphans: Vec<Spec>,
     /// Whether the containers that removed services have replaced run again.
     pub(super) revives: bool,
-    /// Whether services restart or roll back. No deployment has checked their binds then.
-    pub(super) is_without_files: bool,
+
     /// The images of the new specifications.
     pub(super) new_images: Needs,
     /// The engines that get another store, and so lose their images.
@@ -73,9 +71,9 @@ pub(super) struct Disruption {
     pub(super) service: String,
     pub(super) cause: Cause,
     /// Its specification now. None if it is new.
-    pub(super) before: Option<Value>,
+    pub(super) before: Option<Spec>,
     /// The specification of the successors. None if it is removed.
-    pub(super) next: Option<Value>,
+    pub(super) next: Option<Spec>,
     /// Where its tasks run now.
     pub(super) runs_on: Nodes,
     /// Where tasks of it stop.
@@ -85,59 +83,101 @@ pub(super) struct Disruption {
     /// Where its tasks may run afterwards. Empty if it stays down.
     pub(super) ends_on: Nodes,
     /// Whether it has no node at some time.
-    pub(super) waits: bool,
+    pub(super) is_ever_without_node: bool,
 }
 
 impl Disruption {
     /// A service of the swarm to which nothing has happened yet.
-    pub(super) fn of(service: Service<'_>, swarm: &Observed) -> Self {
-        let (spec, runs_on) = (service.spec(), runs_on(service, swarm));
-        Self { before: Some(spec.0.clone()), ends_on: runs_on.clone(), runs_on, ..Self::new(spec) }
+    pub(super) fn of(service: &Service, swarm: &SwarmSnapshot) -> Self {
+        let runs_on = names(swarm.runs_on(service));
+        Self {
+            before: Some(service.spec().clone()),
+            ends_on: runs_on.clone(),
+            runs_on,
+            ..Self::new(service.spec())
+        }
     }
 
-    pub(super) fn new(spec: Spec<'_>) -> Self {
-        let (before, runs_on, stops_on, starts_on, ends_on, waits) = Default::default();
-        let (service, next) = (spec.name().to_owned(), Some(spec.0.clone()));
+    /// A new service that has no place yet.
+    pub(super) fn new(spec: &Spec) -> Self {
         Self {
-            service,
+            service: spec.name().to_owned(),
             cause: Cause::Specification,
-            before,
-            next,
-            runs_on,
-            stops_on,
-            starts_on,
-            ends_on,
-            waits,
+            before: None,
+            next: Some(spec.clone()),
+            runs_on: Nodes::new(),
+            stops_on: Nodes::new(),
+            starts_on: Nodes::new(),
+            ends_on: Nodes::new(),
+            is_ever_without_node: false,
         }
+    }
+
+    /// The nodes that may get a task, and have none now.
+    pub(super) fn new_nodes(&self) -> Nodes {
+        &self.starts_on - &self.runs_on
+    }
+
+    pub(super) fn leaves_all_its_nodes(&self) -> bool {
+        self.ends_on.is_disjoint(&self.runs_on)
+    }
+
+    /// Whether it runs on several nodes, so that one task can stop unnoticed.
+    pub(super) fn has_spare(&self) -> bool {
+        self.runs_on.len() > 1
+    }
+
+    /// Whether it gets fewer replicas.
+    pub(super) fn shrinks(&self) -> bool {
+        self.before
+            .as_ref()
+            .zip(self.next.as_ref())
+            .is_some_and(|(before, next)| next.replicas() < before.replicas())
     }
 }
 
 impl Forecast {
+    /// The services that the plan removes.
+    pub(super) fn removed(&self) -> impl Iterator<Item = &Disruption> {
+        self.disruptions.iter().filter(|one| one.next.is_none())
+    }
+
+    /// Whether tasks of this service stop or start.
+    pub(super) fn disrupts(&self, service: &str) -> bool {
+        self.disruptions.iter().any(|one| one.service == service)
+    }
+
+    /// Whether the plan brings a path to a node, or a folder above or in it.
+    pub(super) fn brings(&self, node: &NodeName, path: &Path) -> bool {
+        let mut folders =
+            self.arrivals.iter().filter(|(to, _)| to == node).map(|(_, folder)| Path::new(folder));
+        folders.any(|folder| path.starts_with(folder) || folder.starts_with(path))
+    }
+
     /// The disruptions in which tasks stop.
-    pub(super) fn losses(&self) -> impl Iterator<Item = &Disruption> {
+    pub(super) fn with_stopping_tasks(&self) -> impl Iterator<Item = &Disruption> {
         self.disruptions.iter().filter(|it| !it.stops_on.is_empty())
     }
 
     /// The specifications of the services that the plan makes.
-    pub(super) fn new_services(&self) -> impl Iterator<Item = &Value> {
+    pub(super) fn new_services(&self) -> impl Iterator<Item = &Spec> {
         self.disruptions.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.next)
     }
 
     /// The new service that runs the program of a removed one, if that is certain.
-    pub(super) fn replacement(&self, old: &Disruption) -> Option<&Value> {
+    pub(super) fn replacement(&self, old: &Disruption) -> Option<&Spec> {
         let before = old.before.as_ref()?;
-        let mut alike: Vec<_> =
-            self.new_services().filter(|spec| program(Spec(spec)) == program(Spec(before))).collect();
+        let mut alike: Vec<_> = self.new_services().filter(|spec| program(spec) == program(before)).collect();
         if alike.len() > 1 {
-            alike.retain(|spec| Spec(spec).name().rsplit('_').next() == old.service.rsplit('_').next());
+            alike.retain(|spec| spec.name().rsplit('_').next() == old.service.rsplit('_').next());
         }
-        alike.pop().filter(|_| alike.is_empty())
+        if let [only] = alike[..] { Some(only) } else { None }
     }
 
     /// The services whose tasks stop, and the nodes on which they run now.
-    pub fn stopping(&self) -> (Vec<&str>, BTreeSet<NodeName>) {
-        let nodes = self.losses().flat_map(|it| &it.stops_on & &it.runs_on);
-        (self.losses().map(|it| &*it.service).collect(), nodes.collect())
+    pub(super) fn stopping(&self) -> (Vec<&str>, BTreeSet<NodeName>) {
+        let nodes = self.with_stopping_tasks().flat_map(|it| &it.stops_on & &it.runs_on);
+        (self.with_stopping_tasks().map(|it| &*it.service).collect(), nodes.collect())
     }
 
     /// Whether the last member leaves.
@@ -146,7 +186,7 @@ impl Forecast {
     }
 
     /// The nodes whose volumes are out of use afterwards, while the swarm goes on.
-    pub fn departures(&self) -> BTreeMap<NodeName, Departure> {
+    pub(super) fn departures(&self) -> BTreeMap<NodeName, Departure> {
         if self.ends_swarm() {
             return BTreeMap::new();
         }
@@ -164,20 +204,11 @@ impl Forecast {
     }
 }
 
-pub(super) fn names<'n>(members: impl IntoIterator<Item = &'n Value>) -> Nodes {
-    members.into_iter().map(|member| Node(member).name().into()).collect()
-}
-
-/// The nodes on which tasks of a service run or are starting.
-pub(super) fn runs_on(service: Service<'_>, swarm: &Observed) -> Nodes {
-    let tasks = swarm.tasks_of(service.0).filter(|task| {
-        let is_starting = skep_docker::Task(task).state() == "starting" && swarm.is_alive(task);
-        skep_docker::Task(task).should_run() && (swarm.runs(task) || is_starting)
-    });
-    names(tasks.filter_map(|task| swarm.node_of(task)))
+pub(super) fn names<'n>(members: impl IntoIterator<Item = &'n Member>) -> Nodes {
+    members.into_iter().map(|member| member.name().into()).collect()
 }
 
 /// The nodes that can get a new task of a specification.
-pub(super) fn places(spec: Spec<'_>, members: &[Value]) -> Nodes {
-    names(eligible(spec.0, members).into_iter().filter(|member| Node(member).takes_tasks() && !spec.is_off()))
+pub(super) fn places(spec: &Spec, members: &[Member]) -> Nodes {
+    if spec.is_off() { Nodes::new() } else { names(may_start_on(spec, members)) }
 }

@@ -4,17 +4,22 @@ mod commands;
 mod placed_files;
 mod writers;
 
+use std::path::PathBuf;
+
 use serde_json::{Value, json};
-use skep_agent::server::task_files::Anonymous;
-use skep_docker::NAMESPACE;
+use skep_agent::server::task_files::{Anonymous, TaskFiles};
+use skep_docker::{NAMESPACE, Spec, SwarmSnapshot};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::plan::layout::{Address, Layout};
 use skep_plan::plan::swarm::SwarmAction;
-use skep_plan::plan::{Action, PhaseName};
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_world::World;
 
 use super::*;
 
 struct Home {
-    swarm: Observed,
+    swarm: SwarmSnapshot,
     world: World,
 }
 
@@ -22,63 +27,75 @@ impl Home {
     /// `db` has files in a folder. `app` has an anonymous volume, and a stick that n3 lacks. `dns` has an address.
     fn new() -> Self {
         let mut home = Self {
-            swarm: Observed::default(),
+            swarm: SwarmSnapshot::default(),
             world: World::new("home").manager("n1").worker("n2").worker("n3"),
         };
         home.world.facts_mut("n3").surroundings.hardware.missing.push("/dev/stick".into());
         for (node, role) in [("n1", "manager"), ("n2", "worker"), ("n3", "worker")] {
             let spec = json!({"Availability": "active", "Role": role, "Labels": {"skep.node": node, "room": "hall"}});
-            home.swarm.nodes.push(json!({"ID": node, "Spec": spec, "Status": {"State": "ready"}}));
+            home.swarm.members.push(json!({"ID": node, "Spec": spec, "Status": {"State": "ready"}}).into());
         }
         home.add("db", "/srv/db", &["n2"]);
         home.add("app", "/dev/stick", &["n2"]);
-        let dns = home.add("dns", "/etc/localtime", &["n2", "n3"]);
-        dns["Mode"] = json!({"Global": {}});
-        dns["EndpointSpec"] = json!({"Ports": [{"PublishedPort": 53, "TargetPort": 53, "Protocol": "udp", "PublishMode": "host"}]});
+        home.add_with("dns", "/etc/localtime", &["n2", "n3"], |dns| {
+            dns["Mode"] = json!({"Global": {}});
+            dns["EndpointSpec"] = json!({"Ports": [{"PublishedPort": 53, "TargetPort": 53, "Protocol": "udp", "PublishMode": "host"}]});
+        });
         home
     }
 
-    fn add(&mut self, name: &str, path: &str, nodes: &[&str]) -> &mut Value {
+    fn add(&mut self, name: &str, path: &str, nodes: &[&str]) -> Value {
+        self.add_with(name, path, nodes, |_| {})
+    }
+
+    /// Adds a service with tasks on these nodes. Returns its specification.
+    fn add_with(&mut self, name: &str, path: &str, nodes: &[&str], edit: impl FnOnce(&mut Value)) -> Value {
         let task = json!({
             "ContainerSpec": {"Image": name, "Mounts": [{"Type": "bind", "Source": path, "Target": "/data"}]},
             "Placement": {"Constraints": ["node.role == worker", "node.labels.room == hall"]},
         });
-        let spec = json!({"Name": name, "Labels": {NAMESPACE: "web"}, "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": task});
+        let mut spec = json!({"Name": name, "Labels": {NAMESPACE: "web"}, "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": task});
+        edit(&mut spec);
         self.swarm.tasks.extend(nodes.iter().map(|node| {
-            json!({"ID": format!("{name}-{node}"), "ServiceID": name, "NodeID": node, "DesiredState": "running", "Status": {"State": "running"}})
+            json!({"ID": format!("{name}-{node}"), "ServiceID": name, "NodeID": node, "DesiredState": "running", "Status": {"State": "running"}}).into()
         }));
-        self.swarm.services.push(json!({"ID": name, "Spec": spec}));
-        &mut self.swarm.services.last_mut().unwrap()["Spec"]
+        self.swarm.services.push(json!({"ID": name, "Spec": spec}).into());
+        spec
     }
 
-    fn input(&self) -> GateInput<'_> {
+    fn layout() -> Layout {
         let address = Address {
             socket: "192.0.2.53:53".parse().unwrap(),
             protocol: "udp".into(),
             on: vec!["n2".into(), "n3".into()],
         };
-        let layout = Layout {
+        Layout {
             addresses: vec![address],
             disks: vec![("n2".into(), "/mnt/disk".into())],
             ..Layout::default()
-        };
-        let anonymous = vec![Anonymous {
-            service: "app".into(),
-            target: "/var/db".into(),
-            files: 1,
-            ..Anonymous::default()
-        }];
-        let files = [(
-            "n2".into(),
-            TaskFiles {
-                filled: vec!["/srv/db".into()],
-                anonymous,
-                standalone: vec!["revived".into()],
-                ..TaskFiles::default()
-            },
-        )]
-        .into();
-        GateInput { files, ..GateInput::new(&self.swarm, layout, self.world.view().hosts) }
+        }
+    }
+
+    fn files_on_n2() -> TaskFiles {
+        let anonymous =
+            Anonymous { service: "app".into(), target: "/var/db".into(), files: 1, ..Anonymous::default() };
+        TaskFiles {
+            filled: vec!["/srv/db".into()],
+            anonymous: vec![anonymous],
+            standalone: vec!["revived".into()],
+            ..TaskFiles::default()
+        }
+    }
+
+    fn input(&self) -> GateInput<'_> {
+        self.input_with(|_| {})
+    }
+
+    fn input_with(&self, change: impl FnOnce(&mut Facts)) -> GateInput<'_> {
+        let mut input = GateInput::new(&self.swarm, Self::layout(), self.world.view().hosts);
+        input.facts.files.insert("n2".into(), Self::files_on_n2());
+        change(&mut input.facts);
+        input
     }
 }
 
@@ -104,7 +121,7 @@ fn relabel(node: &str) -> SwarmAction {
 
 fn table(input: &GateInput<'_>, actions: &[SwarmAction]) -> Vec<String> {
     let checked = check(&plan("n2", actions.iter().cloned().map(Action::Swarm)), input);
-    checked.interruptions.iter().map(|it| format!("{} {}", it.service, it.what)).collect()
+    checked.plan().interruptions.iter().map(|it| format!("{} {}", it.service, it.what)).collect()
 }
 
 #[test]
@@ -130,16 +147,16 @@ fn the_table_says_what_happens() {
 fn only_a_service_that_is_known_to_need_no_files_moves() {
     let mut home = Home::new();
     let db = |input: GateInput<'_>| table(&input, &[set("drain")]).remove(1);
-    assert_eq!(db(GateInput { files: [].into(), ..home.input() }), "db waits until n2 is back");
+    assert_eq!(db(home.input_with(|facts| facts.files.clear())), "db waits until n2 is back");
     assert_eq!(
-        db(GateInput { files: [("n2".into(), TaskFiles::default())].into(), ..home.input() }),
+        db(home.input_with(|facts| facts.files = [("n2".into(), TaskFiles::default())].into())),
         "db moves to n3"
     );
     assert_eq!(
         db(GateInput { layout: Layout { shared: vec!["/srv".into()], ..Layout::default() }, ..home.input() }),
         "db moves to n3"
     );
-    home.swarm.services[0]["Spec"]["Labels"]["skep.anywhere"] = "true".into();
+    home.swarm.services[0].edit(|json| json["Spec"]["Labels"]["skep.anywhere"] = "true".into());
     assert_eq!(db(home.input()), "db moves to n3");
 }
 
@@ -147,14 +164,9 @@ fn only_a_service_that_is_known_to_need_no_files_moves() {
 fn an_image_matters_only_for_a_task_that_moves() {
     let (home, drain) = (Home::new(), plan("n2", [Action::Swarm(set("drain"))]));
     let is_refused = |image: &str| {
-        check(
-            &drain,
-            &GateInput {
-                unobtainable: [(("n3".into(), image.into()), String::new())].into(),
-                ..home.input()
-            },
-        )
-        .is_refused()
+        let input = home
+            .input_with(|facts| facts.unobtainable = [(("n3".into(), image.into()), String::new())].into());
+        check(&drain, &input).allowed().is_none()
     };
     assert_eq!(["app", "db", "dns"].map(is_refused), [true, false, false]);
 }
@@ -174,11 +186,11 @@ fn a_plan_that_leaves_tasks_alone_asks_nobody() {
 fn a_renamed_service_in_the_network_of_the_host_stops_first() {
     for (network, stops_first) in [("host", true), ("web_default", false)] {
         let mut home = Home::new();
-        let mut spec = home.add("old", "/etc/localtime", &["n2"]).clone();
+        let mut spec = home.add("old", "/etc/localtime", &["n2"]);
         (spec["Name"], spec["TaskTemplate"]["Networks"]) = ("new".into(), json!([{"Target": network}]));
         let mut change = StackChange::remove("web", &home.swarm);
-        change.planned.work.push(skep_stack::plan::ServiceChange { spec, ..Default::default() });
-        assert_eq!(check(&change, &home.input()).verdict.stop_first.contains("old"), stops_first);
+        change.planned.work.push(skep_stack::plan::ServiceChange { spec: spec.into(), ..Default::default() });
+        assert_eq!(check(&change, &home.input()).verdict().stop_first.contains("old"), stops_first);
     }
 }
 
@@ -197,19 +209,19 @@ fn the_engine_of_a_renamed_node_stops_the_tasks_of_its_old_name() {
     let mut home = Home::new();
     home.world = home.world.swarm("c", None, &[("n2", skep_inventory::model::Role::Worker)]);
     home.world.engine_view("n2").node_id = "n2".to_owned();
-    home.swarm.nodes[1]["Spec"]["Labels"]["skep.node"] = "old".into();
+    home.swarm.members[1].edit(|json| json["Spec"]["Labels"]["skep.node"] = "old".into());
     let lines = table(&home.input(), &[SwarmAction::RestartEngine { node_id: "n2".into() }]);
     assert!(lines.contains(&"dns restarts on old".to_owned()), "{lines:?}");
 }
 
 #[test]
-fn a_service_with_one_possible_node_is_tied_only_if_it_is_left_without_a_task() {
+fn a_service_with_one_possible_node_is_pinned_only_if_it_is_left_without_a_task() {
     let mut home = Home::new();
-    home.swarm.nodes[2]["Spec"]["Labels"]["room"] = "cellar".into();
-    let ties = |action| check(&plan("n2", [Action::Swarm(action)]), &home.input()).verdict.ties.len();
-    assert_eq!([set("drain"), SwarmAction::RestartEngine { node_id: "n2".into() }].map(ties), [1, 0]);
+    home.swarm.members[2].edit(|json| json["Spec"]["Labels"]["room"] = "cellar".into());
+    let pins = |action| check(&plan("n2", [Action::Swarm(action)]), &home.input()).verdict().pins.len();
+    assert_eq!([set("drain"), SwarmAction::RestartEngine { node_id: "n2".into() }].map(pins), [1, 0]);
     assert_eq!(
-        check(&StackChange::remove("web", &home.swarm), &home.input()).verdict.ties[0].volumes,
+        check(&StackChange::remove("web", &home.swarm), &home.input()).verdict().pins[0].volumes,
         ["/srv/db"]
     );
 }
@@ -217,14 +229,16 @@ fn a_service_with_one_possible_node_is_tied_only_if_it_is_left_without_a_task() 
 #[test]
 fn a_renamed_volume_is_refused_also_while_its_node_is_not_a_member() {
     let mut home = Home::new();
-    let db = home.add("store", "", &[]);
-    db["TaskTemplate"]["ContainerSpec"]["Mounts"] =
-        json!([{"Type": "volume", "Source": "old", "Target": "/data"}]);
-    let mut renamed = db.clone();
+    let mut renamed = Value::Null;
+    home.add_with("store", "", &[], |db| {
+        db["TaskTemplate"]["ContainerSpec"]["Mounts"] =
+            json!([{"Type": "volume", "Source": "old", "Target": "/data"}]);
+        renamed = db.clone();
+        skep_stack::pins::add(Spec::of_mut(db), &["old".to_owned()]);
+    });
     renamed["TaskTemplate"]["ContainerSpec"]["Mounts"][0]["Source"] = "new".into();
-    skep_stack::pins::add(db, &["old".to_owned()]);
-    let change = StackChange::replace([(home.swarm.services.last().unwrap(), renamed)], &home.swarm);
-    let refusals = check(&change, &home.input()).verdict.refusals;
+    let change = StackChange::replace([(home.swarm.services.last().unwrap(), renamed.into())], &home.swarm);
+    let refusals = check(&change, &home.input()).verdict().refusals.clone();
     assert_eq!(
         refusals[0].message,
         "store would start on the empty volume new, but its data are in old on its earlier node"
@@ -232,11 +246,12 @@ fn a_renamed_volume_is_refused_also_while_its_node_is_not_a_member() {
 }
 
 #[test]
-fn a_node_that_leaves_keeps_the_label_of_a_new_tie() {
+fn a_node_that_leaves_keeps_the_label_of_a_new_pin() {
     let keep =
         SwarmAction::KeepLabels { name: "n2".into(), labels: [("skep.node".into(), "n2".into())].into() };
     let checked = check(&plan("n2", [keep, set("drain")].map(Action::Swarm)), &Home::new().input());
-    let Action::Swarm(SwarmAction::KeepLabels { labels, .. }) = &checked.steps().next().unwrap().1.action
+    let Action::Swarm(SwarmAction::KeepLabels { labels, .. }) =
+        &checked.plan().steps().next().unwrap().1.action
     else {
         panic!("the first step keeps the labels");
     };

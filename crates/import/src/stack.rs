@@ -19,12 +19,12 @@ mod variables;
 use std::collections::BTreeMap;
 
 use skep_base::words::list;
-use skep_docker::Service;
+use skep_docker::SwarmSnapshot;
 use skep_docker::compare::without_defaults;
 use skep_plan::cluster::Finding;
 use skep_stack::compare::{COMMIT, RESUMED};
 use skep_stack::pins;
-use skep_stack::plan::{Observed, advice, network_names, of_stack};
+use skep_stack::plan::{advice, network_names, of_stack};
 
 use crate::document::Part;
 use keys::Section;
@@ -58,18 +58,17 @@ pub struct File {
 ///
 /// # Errors
 /// If a compose file cannot name one of its services.
-pub fn import(stack: &str, swarm: &Observed) -> Result<Imported, Box<Finding>> {
+pub fn import(stack: &str, swarm: &SwarmSnapshot) -> Result<Imported, Box<Finding>> {
     let mut writer = Writer::new(stack, swarm);
-    let mut running: Vec<_> =
-        of_stack(&swarm.services, stack).map(|service| Service(service).spec()).collect();
+    let mut running: Vec<_> = of_stack(&swarm.services, stack).map(|service| service.spec()).collect();
     running.sort_by_key(|spec| spec.name());
     let (names, mut services) = (network_names(swarm), Vec::new());
     for spec in running {
         let key = writer.own_key(spec.name()).ok_or_else(|| misnamed(spec.name(), stack))?;
         // A deployment pins the service to its volumes again, wherever they are then.
-        let untied = pins::untied(spec);
-        let usual = without_defaults(skep_docker::Spec(&untied), &names, &[COMMIT, RESUMED], str::to_owned);
-        services.push((key, writer.service(key, spec, &usual)));
+
+        let usual = without_defaults(&pins::unpinned(spec), &names, &[COMMIT, RESUMED], str::to_owned);
+        services.push((key, writer.service(key, spec, usual.json())));
     }
     Ok(writer.finish(Part::map(services), Part::Absent))
 }
@@ -87,7 +86,7 @@ fn misnamed(service: &str, stack: &str) -> Finding {
 /// Collects what the services of a stack refer to.
 struct Writer<'a> {
     stack: &'a str,
-    swarm: &'a Observed,
+    swarm: &'a SwarmSnapshot,
     variables: Variables,
     networks: Section,
     volumes: Section,
@@ -97,7 +96,7 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    fn new(stack: &'a str, swarm: &'a Observed) -> Self {
+    fn new(stack: &'a str, swarm: &'a SwarmSnapshot) -> Self {
         let [networks, volumes, configs, secrets] = [(); 4].map(|()| Section::of(stack));
         let (variables, imported) = Default::default();
         Self { stack, swarm, variables, networks, volumes, configs, secrets, imported }

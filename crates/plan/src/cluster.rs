@@ -38,13 +38,13 @@ pub mod waits;
 
 use skep_inventory::model::NodeName;
 
-pub use finding::{Evidence, Finding, Severity};
+pub use finding::{AboutService, Cause, Evidence, Finding, NextCommand, Severity};
 pub use holdings::Holdings;
 pub use host::Host;
 pub use obstacle::Obstacle;
 pub use obstacle::Obstacles;
 pub use services::Service;
-pub use view::{Choices, LocalHistory, View};
+pub use view::{Choices, ClusterView, LocalHistory};
 
 pub use skep_docker::NODE_LABEL;
 

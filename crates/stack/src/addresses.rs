@@ -3,47 +3,42 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 
-use serde_json::Value;
-use skep_docker::{Labels, Node, Port, Service, Task};
-
-use super::plan::Observed;
-
-use super::tasks::{is_down, node_name};
+use skep_docker::{Labels, Member, Port, Service, SwarmSnapshot};
 
 /// The addresses of a service, with one node for each port.
-pub fn of(service: &Value, observed: &Observed) -> Vec<String> {
-    with_floating(Service(service), observed, &BTreeSet::new())
+pub fn of(service: &Service, swarm: &SwarmSnapshot) -> Vec<String> {
+    with_floating(service, swarm, &BTreeSet::new())
 }
 
 /// The same. A service that a floating address follows is reached at that one.
 pub fn with_floating(
-    service: Service<'_>,
-    observed: &Observed,
+    service: &Service,
+    swarm: &SwarmSnapshot,
     floating: &BTreeSet<SocketAddrV4>,
 ) -> Vec<String> {
-    let running = observed.tasks_of(service.0).filter(|task| observed.runs(task));
-    let placed = running.filter_map(|task| Some((task, observed.node_of(task)?)));
-    let Some((task, own)) = placed.min_by_key(|(_, node)| node_name(node)) else { return Vec::new() };
+    let running = swarm.tasks_of(service).filter(|task| swarm.runs(task));
+    let placed = running.filter_map(|task| Some((task, swarm.member_of(task)?)));
+    let Some((task, own)) = placed.min_by_key(|(_, node)| node.name()) else { return Vec::new() };
     let first =
-        observed.nodes.iter().filter(|node| !is_down(node)).min_by_key(|node| node_name(node)).unwrap_or(own);
+        swarm.members.iter().filter(|node| !node.is_down()).min_by_key(|node| node.name()).unwrap_or(own);
     let follows =
         |socket: &&SocketAddrV4| service.ports().any(|port| port.number == u64::from(socket.port()));
     let floating = floating.iter().find(follows).map(|socket| IpAddr::V4(*socket.ip()));
-    let at = |node: &Value, port: Port<'_>| at(floating.or_else(|| of_node(node))?, port);
-    let mut addresses = routes(Labels::of(service.0));
+    let at = |node: &Member, port: Port<'_>| at(floating.or_else(|| of_node(node))?, port);
+    let mut addresses = routes(service.labels());
     addresses.extend(service.ports().filter(|port| !port.on_host).filter_map(|port| at(first, port)));
     // A task does not always report its ports again after its node has lost the managers.
     let fixed = service.ports().filter(|port| port.on_host && port.number > 0);
-    addresses.extend(Task(task).ports().chain(fixed).filter_map(|port| at(own, port)));
+    addresses.extend(task.ports().chain(fixed).filter_map(|port| at(own, port)));
     addresses.sort();
     addresses.dedup();
     addresses
 }
 
 /// The IP address of a node. Managers sometimes report `0.0.0.0` as their own.
-pub fn of_node(node: &Value) -> Option<IpAddr> {
-    let as_manager = Node(node).manager_address().parse::<SocketAddr>();
-    as_manager.map(|address| address.ip()).or_else(|_| Node(node).address().parse()).ok()
+pub fn of_node(node: &Member) -> Option<IpAddr> {
+    let as_manager = node.manager_address().parse::<SocketAddr>();
+    as_manager.map(|address| address.ip()).or_else(|_| node.address().parse()).ok()
 }
 
 fn at(address: IpAddr, port: Port<'_>) -> Option<String> {

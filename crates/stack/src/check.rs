@@ -1,32 +1,30 @@
 //! Finds conflicts between a stack and the swarm: networks with other options, and names and ports that are in use.
 
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Labels, Node, Port, Service, Spec};
+use skep_docker::{Member, Port, Service, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
 
 use super::convert::{Network, Stack};
 use super::image::Image;
-use super::plan::{Observed, Planned, ServiceChange, StackPlan, advice};
-use super::tasks::{name, node_name, takes_tasks};
+use super::plan::{Planned, ServiceChange, StackPlan, advice};
 use super::{networks, placement, plugins};
 
 /// Plans the missing networks of the stack. Reports external networks that do not exist, and existing networks with
 /// other options.
-pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan) {
+pub(super) fn networks(stack: &Stack, observed: &SwarmSnapshot, plan: &mut StackPlan) {
     for network in &stack.networks {
-        let there =
-            observed.networks.iter().map(skep_docker::Network).find(|there| there.name() == network.name);
-        let wanted = network.spec.as_ref().map(skep_docker::Network);
+        let there = observed.networks.iter().find(|there| there.name() == network.name);
+        let wanted = network.wanted();
+        let wanted = wanted.as_ref();
         plan.warnings.extend(there.or(wanted).into_iter().flat_map(|it| networks::warnings(it, observed)));
-        match (there, &network.spec) {
+        match (there, wanted) {
             (Some(there), _) if there.is_unallocated() => {
                 let help = "engines cannot change a network: use one with another name, and with a free IPv4 subnet or none";
                 plan.problems.push(advice(networks::unallocated(wanted.unwrap_or(there), observed), help));
             }
             (None, Some(spec)) => {
-                let services = stack.services.iter().map(|service| Spec(&service.spec));
-                plan.problems.extend(networks::too_small(skep_docker::Network(spec), services));
+                let services = stack.services.iter().map(|service| service.spec());
+                plan.problems.extend(networks::too_small(spec, services));
                 plan.networks.push(network.name.clone());
             }
             (None, None) if !network.is_of_the_node() => {
@@ -43,9 +41,7 @@ pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan)
                     "publish a port instead",
                 ));
             }
-            (Some(there), Some(spec)) => {
-                plan.warnings.extend(other_options(network, there, skep_docker::Network(spec)))
-            }
+            (Some(there), Some(spec)) => plan.warnings.extend(other_options(network, there, spec)),
             _ => {}
         }
     }
@@ -55,8 +51,8 @@ pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan)
 /// network.
 fn other_options(
     network: &Network,
-    there: skep_docker::Network<'_>,
-    wanted: skep_docker::Network<'_>,
+    there: &skep_docker::Network,
+    wanted: &skep_docker::Network,
 ) -> Option<Finding> {
     let mut other = Vec::new();
     for ((name, has), (_, wants)) in there.settings().into_iter().zip(wanted.settings()) {
@@ -85,10 +81,9 @@ fn other_options(
 
 /// Reports names of services that exist outside of this stack. For example, the service `b_c` of the stack `a` has the
 /// same full name as the service `c` of the stack `a_b`.
-pub(super) fn names(stack: &Stack, observed: &Observed, plan: &mut StackPlan) {
+pub(super) fn names(stack: &Stack, observed: &SwarmSnapshot, plan: &mut StackPlan) {
     for service in &stack.services {
-        let owner =
-            observed.service(&service.name).map(|there| Labels::of(there).stack().unwrap_or_default());
+        let owner = observed.service(&service.name).map(|there| there.labels().stack().unwrap_or_default());
         if let Some(owner) = owner.filter(|owner| *owner != stack.name) {
             let of = if owner.is_empty() {
                 "belongs to no stack".to_owned()
@@ -102,43 +97,45 @@ pub(super) fn names(stack: &Stack, observed: &Observed, plan: &mut StackPlan) {
 }
 
 /// Reports ports that another service publishes after the deploy, and notes those that it gives up during the deploy.
-pub(super) fn ports(observed: &Observed, planned: &mut Planned) {
-    let changes = |there: &&Value| {
-        planned.work.iter().any(|work| work.name() == name(there)) || planned.remove.contains(there)
+pub(super) fn ports(observed: &SwarmSnapshot, planned: &mut Planned) {
+    let changes = |there: &&Service| {
+        planned.work.iter().any(|work| work.name() == there.name()) || planned.remove.contains(there)
     };
     let (changing, staying): (Vec<_>, Vec<_>) = observed.services.iter().partition(changes);
-    let mut after: Vec<_> = staying.iter().map(|there| Service(there).spec()).collect();
-    let has_mesh = observed.nodes.is_empty()
-        || observed.networks.iter().any(|network| skep_docker::Network(network).is_ingress());
+    let mut after: Vec<_> = staying.iter().map(|there| there.spec()).collect();
+    let has_mesh =
+        observed.members.is_empty() || observed.networks.iter().any(|network| network.is_ingress());
     for work in &mut planned.work {
-        let holds = |there: &&&Value| {
-            name(there) != work.name()
-                && Spec(&work.spec).ports().any(|port| port.conflicts_with(Service(there).spec()))
+        let holds = |there: &&&Service| {
+            there.name() != work.name() && work.spec.ports().any(|port| port.conflicts_with(there.spec()))
         };
-        work.takes_ports_of = changing.iter().filter(holds).map(|there| name(there).to_owned()).collect();
-        for port in Spec(&work.spec).ports() {
-            if let Some(owner) = after.iter().find(|other| port.conflicts_with(**other)) {
-                let message = format!("{}: port {port} is used by {}", work.name(), owner.name());
-                planned.shown.problems.push(advice(message, "publish another port, such as `8081:80`"));
+        work.takes_ports_of = changing.iter().filter(holds).map(|there| there.name().to_owned()).collect();
+        for port in work.spec.ports() {
+            if let Some(owner) = after.iter().find(|other| port.conflicts_with(other)) {
+                let statement = format!("port {port} is used by {}", owner.name());
+                planned.shown.problems.push(Finding::of_service(
+                    work.name(),
+                    statement,
+                    "publish another port, such as `8081:80`",
+                ));
             } else if !port.on_host && !has_mesh {
-                let message =
-                    format!("{}: the swarm has no ingress network for published ports", work.name());
-                planned.shown.problems.push(advice(
-                    message,
+                planned.shown.problems.push(Finding::of_service(
+                    work.name(),
+                    "the swarm has no ingress network for published ports",
                     "on a manager, run `docker network create -d overlay --ingress ingress`",
                 ));
             }
         }
-        after.push(Spec(&work.spec));
+        after.push(&work.spec);
     }
 }
 
 /// Reports what keeps the scheduler from placing the tasks of a service.
-pub(super) fn scheduling(work: &ServiceChange, observed: &Observed, plan: &mut StackPlan) {
-    let spec = Spec(&work.spec);
+pub(super) fn scheduling(work: &ServiceChange, observed: &SwarmSnapshot, plan: &mut StackPlan) {
+    let spec = &work.spec;
     let mut report = |is_error: bool, (message, help): (String, String)| {
         let findings = if is_error { &mut plan.problems } else { &mut plan.warnings };
-        findings.push(advice(format!("{}: {message}", work.name()), help));
+        findings.push(Finding::of_service(work.name(), message, help));
     };
     let running = work
         .running
@@ -147,18 +144,20 @@ pub(super) fn scheduling(work: &ServiceChange, observed: &Observed, plan: &mut S
         .filter(|task| observed.runs(task))
         .count();
     let is_off = spec.is_off();
-    if let Some(why) = placement::why_none(spec.0, &observed.nodes) {
-        return report(!is_off && (running > 0 || !placement::waits_for_a_node(spec, &observed.nodes)), why);
+    if let Some(why) = placement::why_none(spec, &observed.members) {
+        return report(
+            !is_off && (running > 0 || !placement::waits_for_a_node(spec, &observed.members)),
+            why,
+        );
     }
-    let mut nodes = placement::eligible(spec.0, &observed.nodes);
-    nodes.retain(|node| takes_tasks(node));
-    nodes.sort_by_key(|node| node_name(node));
+    let mut nodes = placement::may_start_on(spec, &observed.members);
+    nodes.sort_by_key(|node| node.name());
     let driver = spec.template().log_driver();
     let without: Vec<_> = nodes
         .iter()
         .copied()
-        .filter(|node| !plugins::is_among(driver, &Node(node).log_drivers()))
-        .map(node_name)
+        .filter(|node| !plugins::is_among(driver, &node.log_drivers()))
+        .map(Member::name)
         .collect();
     if !["", "none"].contains(&driver) && !without.is_empty() {
         let message = format!("the log driver `{driver}` is missing on {}", list(&without));
@@ -166,7 +165,7 @@ pub(super) fn scheduling(work: &ServiceChange, observed: &Observed, plan: &mut S
         report(!is_off && (spec.is_global() || without.len() == nodes.len()), (message, help.to_owned()));
     }
     if spec.updates_start_first() && fills(spec, spec, nodes.len()) {
-        let blocks = work.running.as_ref().is_some_and(|old| fills(Service(old).spec(), spec, nodes.len()));
+        let blocks = work.running.as_ref().is_some_and(|old| fills(old.spec(), spec, nodes.len()));
         let message =
             "an update with `order: start-first` never ends, because no node has room for a second task";
         let help = "use `order: stop-first` with host ports and with `max_replicas_per_node`";
@@ -178,11 +177,11 @@ pub(super) fn scheduling(work: &ServiceChange, observed: &Observed, plan: &mut S
 }
 
 /// Whether the tasks of `old` leave no room for one of `new` on so many nodes.
-fn fills(old: Spec<'_>, new: Spec<'_>, nodes: usize) -> bool {
+fn fills(old: &Spec, new: &Spec, nodes: usize) -> bool {
     let is_held = |port: Port<'_>| port.on_host && port.is_fixed() && old.ports().any(|own| own == port);
     let limit = new.tasks_per_node();
     let Some(each) = new.ports().any(is_held).then_some(1).or(limit) else { return false };
-    let tasks = |spec: Spec<'_>| spec.replicas().unwrap_or(nodes as u64);
+    let tasks = |spec: &Spec| spec.replicas().unwrap_or(nodes as u64);
     nodes > 0 && tasks(old).min(tasks(new)) >= each * nodes as u64
 }
 
@@ -199,11 +198,10 @@ pub(super) fn risky_settings(created: &[&ServiceChange], plan: &mut StackPlan) {
             "name a version, such as `nginx:1.29`, to decide yourself when the image changes",
         ));
     }
-    let stops =
-        |work: &&&ServiceChange| !Spec(&work.spec).has_update_config() && Spec(&work.spec).is_replicated();
+    let stops = |work: &&&ServiceChange| !work.spec.has_update_config() && work.spec.is_replicated();
     let stopping: Vec<_> = created.iter().filter(stops).collect();
     if !stopping.is_empty() {
-        let names = list(&stopping.iter().map(|work| name(work)).collect::<Vec<_>>());
+        let names = list(&stopping.iter().map(|work| work.name()).collect::<Vec<_>>());
         let message = format!("{names}: a failed update stops halfway, because `update_config` is missing");
         plan.warnings.push(advice(
             message,

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use skep_agent::mask::{is_secret_name, masked, masked_arguments};
 use skep_agent::resource::file::sha256;
 use skep_docker::Spec;
@@ -40,16 +39,16 @@ pub struct Difference {
 }
 
 /// Compares two specifications as engines store them. `names` are the names of networks by their IDs.
-pub fn compare_services(running: &Value, wanted: &Value, names: &BTreeMap<String, String>) -> Difference {
-    compare(&usual(Spec(running), names), &usual(Spec(wanted), names))
+pub fn compare_services(running: &Spec, wanted: &Spec, names: &BTreeMap<String, String>) -> Difference {
+    compare(&usual(running, names), &usual(wanted, names))
 }
 
 /// Compares two specifications without default values.
-fn compare(running: &Value, wanted: &Value) -> Difference {
+fn compare(running: &Spec, wanted: &Spec) -> Difference {
     if running == wanted {
         return Difference::default();
     }
-    let (running, wanted) = (Spec(running), Spec(wanted));
+
     let (before, after) = (parts(running), parts(wanted));
     let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let differs = keys.into_iter().filter(|key| before.get(*key) != after.get(*key));
@@ -73,7 +72,7 @@ fn compare(running: &Value, wanted: &Value) -> Difference {
     }
 }
 
-pub(super) fn usual(spec: Spec<'_>, names: &BTreeMap<String, String>) -> Value {
+pub(super) fn usual(spec: &Spec, names: &BTreeMap<String, String>) -> Spec {
     let clean = |path: &str| super::source::clean(path.as_ref()).display().to_string();
     without_defaults(spec, names, &[RESUMED, COMMIT], clean)
 }

@@ -6,11 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use serde_json::Value;
-use skep_docker::{Rollback, Spec, Task};
+use skep_docker::{Rollback, Service, Spec, SwarmSnapshot, Task};
 
-use super::health::{CHECKING, Condition, MONITOR, ServiceHealth};
-use super::plan::Observed;
+use super::health::{Condition, MONITOR, Progress, ServiceHealth, went_down};
 use super::replicas::{Replica, Replicas};
 use super::tasks::cause;
 
@@ -54,7 +52,7 @@ pub enum Sent {
 #[derive(Debug, Clone, Default)]
 pub struct ServiceWatcher {
     /// The specification as the engine stored it.
-    spec: Value,
+    spec: Spec,
     sent: Sent,
     /// Whether its tasks have to run for some time before they count.
     must_last: bool,
@@ -72,24 +70,24 @@ pub struct ServiceWatcher {
 
 impl ServiceWatcher {
     /// Watches a service. `spec` is its specification as the engine stored it.
-    pub fn new(spec: Value, sent: Sent) -> Self {
+    pub fn new(spec: Spec, sent: Sent) -> Self {
         Self { spec, sent, must_last: sent == Sent::NewTasks, ..Self::default() }
     }
 
     /// Watches a service that gets new tasks without an update, because a label of a node has changed.
-    pub fn for_new_tasks(spec: Value) -> Self {
+    pub fn for_new_tasks(spec: Spec) -> Self {
         Self { must_last: true, ..Self::new(spec, Sent::Nothing) }
     }
 
     /// Whether it watches this specification.
-    pub fn is_for(&self, spec: Spec<'_>) -> bool {
-        self.spec == *spec.0
+    pub fn is_for(&self, spec: &Spec) -> bool {
+        self.spec == *spec
     }
 
     /// Returns the state of the service. `now` is the time since the wait began.
-    pub fn look(&mut self, service: &Value, observed: &Observed, now: Duration) -> State {
-        let replicas = Replicas::of(skep_docker::Service(service), observed);
-        let health = ServiceHealth { running: replicas.up_to_date(), ..replicas.health() };
+    pub fn look(&mut self, service: &Service, swarm: &SwarmSnapshot, now: Duration) -> State {
+        let replicas = Replicas::of(service, swarm);
+        let health = ServiceHealth { running: replicas.up_to_date(), ..replicas.assess().health };
         if !self.is_for(replicas.service.spec()) {
             return taken_back(&replicas, health);
         }
@@ -100,42 +98,42 @@ impl ServiceWatcher {
             let has_no_node = matches!(states.first(), Some((Replica::Unplaced, _)));
             let task = replicas.failed_in_update().filter(|_| !has_no_node);
             let is_explained = health.condition > Condition::Starting;
-            return failed(task.filter(|_| !is_explained).map_or(health.reason, |task| cause(task.0)), task);
+            return failed(task.filter(|_| !is_explained).map_or(health.reason, cause), task);
         }
         let waits =
             |reason: &str| State::Underway(ServiceHealth { reason: reason.to_owned(), ..health.clone() });
         match health.condition {
-            Condition::Stopped if is_stable && states.iter().all(|(state, _)| *state >= Replica::Runs) => {
-                State::Resumable
-            }
+            Condition::Stopped if is_stable && new_tasks_run(&replicas, &states) => State::Resumable,
             Condition::Running if health.wanted > 0 && self.must_finish && replicas.may_end() => {
                 waits("waiting for its end")
             }
-            Condition::Running if health.wanted > 0 && self.must_last && !is_stable => waits(CHECKING),
+            Condition::Running if health.wanted > 0 && self.must_last && !is_stable => {
+                waits(&Progress::YoungTasks.to_string())
+            }
             Condition::Running | Condition::Finished => {
-                State::Done(health.summary() + &replicas.about_lost_nodes())
+                State::Done(health.summary() + &went_down(&replicas.nodes_to_blame()))
             }
             _ => State::Underway(health),
         }
     }
 
-    fn is_stable(&mut self, states: &[(Replica, Task<'_>)], now: Duration) -> bool {
+    fn is_stable(&mut self, states: &[(Replica, &Task)], now: Duration) -> bool {
         let running =
-            states.iter().filter(|(state, _)| *state == Replica::Runs).map(|(_, task)| id(*task)).collect();
+            states.iter().filter(|(state, _)| *state == Replica::Runs).map(|(_, task)| id(task)).collect();
         if running != self.stable.0 {
             self.stable = (running, now);
         }
-        now.saturating_sub(self.stable.1) >= Spec(&self.spec).monitor().unwrap_or(MONITOR)
+        now.saturating_sub(self.stable.1) >= self.spec.monitor().unwrap_or(MONITOR)
     }
 
     /// Failures from before the wait do not count, because their cause may be gone.
-    fn gives_up(&mut self, replicas: &Replicas<'_>, states: &[(Replica, Task<'_>)], now: Duration) -> bool {
+    fn gives_up(&mut self, replicas: &Replicas<'_>, states: &[(Replica, &Task)], now: Duration) -> bool {
         let history = self.history.get_or_insert_with(|| {
             replicas.tasks.iter().copied().filter(|task| task.has_ended()).map(id).collect()
         });
         for (slot, tasks) in &replicas.slots {
             let failed =
-                tasks.iter().copied().filter(|task| replicas.has_failed(*task) && replicas.is_current(*task));
+                tasks.iter().copied().filter(|task| replicas.has_failed(task) && replicas.is_current(task));
             self.failed
                 .entry(slot.clone())
                 .or_default()
@@ -147,6 +145,14 @@ impl ServiceWatcher {
             || self.failed.values().any(|failed| failed.len() >= TRIES)
             || self.stuck.is_some_and(|since| now >= since + SCHEDULING)
     }
+}
+
+/// Whether no new task speaks against going on with an update. Between two rejected tasks, a replica has no state.
+fn new_tasks_run(replicas: &Replicas<'_>, states: &[(Replica, &Task)]) -> bool {
+    if states.is_empty() {
+        return replicas.failed_in_update().is_none();
+    }
+    states.iter().all(|(state, _)| *state >= Replica::Runs)
 }
 
 /// The state of a service that no longer has the watched specification.
@@ -167,14 +173,14 @@ fn taken_back(replicas: &Replicas<'_>, health: ServiceHealth) -> State {
         _ => return failed("somebody else has deployed another version in the meantime".to_owned(), None),
     };
     let task = replicas.failed_in_update();
-    failed(task.map_or_else(|| what.to_owned(), |task| format!("{what}: {}", cause(task.0))), task)
+    failed(task.map_or_else(|| what.to_owned(), |task| format!("{what}: {}", cause(task))), task)
 }
 
-fn failed(cause: String, task: Option<Task<'_>>) -> State {
+fn failed(cause: String, task: Option<&Task>) -> State {
     State::Failed { cause, task: task.map(id) }
 }
 
-fn id(task: Task<'_>) -> String {
+fn id(task: &Task) -> String {
     task.id().to_owned()
 }
 

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
-use skep_docker::{EditSpec, Labels, Spec};
+use skep_docker::{Spec, SwarmSnapshot};
 use skep_inventory::hardware::{self, is_exclusive};
 use skep_inventory::model::Inventory;
 use skep_inventory::yaml::{self, Yaml};
@@ -13,9 +12,7 @@ use skep_plan::cluster::Finding;
 
 use super::convert::{Service, Stack};
 use super::load::Project;
-use super::plan::Observed;
 use super::scalar;
-use super::tasks::name;
 
 /// An entry of `devices` that nodes list.
 pub struct Wanted {
@@ -98,19 +95,18 @@ pub fn add(stack: &mut Stack, devices: &[Wanted]) -> Vec<Diagnostic> {
         let Some(service) = stack.services.iter_mut().find(|service| service.key == device.service) else {
             continue;
         };
-        let mut constraints: Vec<_> = Spec(&service.spec).constraints().map(str::to_owned).collect();
+        let mut constraints: Vec<_> = service.spec().constraints().map(str::to_owned).collect();
         let own = format!("node.labels.{} == true", device.label);
         constraints.extend(Some(own).filter(|own| !constraints.contains(own)));
-        let mut spec = EditSpec(&mut service.spec);
+        let spec = service.spec_mut();
         spec.set_constraints(constraints);
         spec.add_bind(&device.source.to_string_lossy(), &device.target, device.is_read_only);
         if is_exclusive(&device.source) {
-            if Spec(&service.spec).tasks_at_once().is_some_and(|tasks| tasks > 1) {
-                EditSpec(&mut service.spec).allow_one_task_per_node();
+            if service.spec().tasks_at_once().is_some_and(|tasks| tasks > 1) {
+                service.spec_mut().allow_one_task_per_node();
             }
-            let other = (!Spec(&service.spec).is_off())
-                .then(|| users.insert(&device.source, &device.service))
-                .flatten();
+            let other =
+                (!service.spec().is_off()).then(|| users.insert(&device.source, &device.service)).flatten();
             errors.extend(conflict(service, device, other.filter(|_| device.nodes == 1)));
         }
     }
@@ -118,7 +114,7 @@ pub fn add(stack: &mut Stack, devices: &[Wanted]) -> Vec<Diagnostic> {
 }
 
 fn conflict(service: &Service, device: &Wanted, other: Option<&String>) -> Option<Diagnostic> {
-    let spec = Spec(&service.spec);
+    let spec = service.spec();
     let (cause, help) = match (other, spec.tasks_at_once()) {
         (Some(other), _) if *other != service.key => {
             (format!("`{other}` has it too"), "give it to one service")
@@ -140,7 +136,7 @@ fn conflict(service: &Service, device: &Wanted, other: Option<&String>) -> Optio
 }
 
 /// The services of other stacks that have a serial device of this stack already.
-pub fn taken(stack: &Stack, observed: &Observed, inventory: &Inventory) -> Vec<Finding> {
+pub fn taken(stack: &Stack, swarm: &SwarmSnapshot, inventory: &Inventory) -> Vec<Finding> {
     let is_single = |path: &Path| {
         inventory
             .swarm
@@ -150,24 +146,18 @@ pub fn taken(stack: &Stack, observed: &Observed, inventory: &Inventory) -> Vec<F
             .count()
             == 1
     };
-    let sticks = |spec: &Value| -> Vec<PathBuf> {
-        let sources = Spec(spec).mounts().filter_map(|mount| mount.bound_path().map(PathBuf::from));
-        sources.filter(|path| !Spec(spec).is_off() && is_exclusive(path) && is_single(path)).collect()
+    let sticks = |spec: &Spec| -> Vec<PathBuf> {
+        let sources = spec.mounts().filter_map(|mount| mount.bound_path().map(PathBuf::from));
+        sources.filter(|path| !spec.is_off() && is_exclusive(path) && is_single(path)).collect()
     };
     let mut findings = Vec::new();
-    for other in observed.services.iter().filter(|other| Labels::of(other).stack() != Some(&stack.name)) {
+    for other in swarm.services.iter().filter(|other| other.labels().stack() != Some(&stack.name)) {
         for service in &stack.services {
-            let both = sticks(&service.spec)
-                .into_iter()
-                .find(|path| sticks(skep_docker::Service(other).spec().0).contains(path));
+            let both = sticks(service.spec()).into_iter().find(|path| sticks(other.spec()).contains(path));
             findings.extend(both.map(|path| {
-                let message = format!(
-                    "{}: only one task can use {}, and {} has it",
-                    service.name,
-                    path.display(),
-                    name(other)
-                );
-                Finding::new(&[], message, "take the device away from that service first")
+                let statement =
+                    format!("only one task can use {}, and {} has it", path.display(), other.name());
+                Finding::of_service(&service.name, statement, "take the device away from that service first")
             }));
         }
     }

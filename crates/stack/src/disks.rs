@@ -2,26 +2,24 @@
 
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::Spec;
+use skep_docker::Member;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{Finding, NODE_LABEL};
 
 use super::placement::eligible;
 use super::plan::{ServiceChange, advice};
-use super::tasks::inventory_name;
 
 /// The warnings about these services. `mounted` has the mount points of data disks that nodes have reported.
 pub fn warnings(
     work: &[ServiceChange],
-    members: &[Value],
+    members: &[Member],
     inventory: &Inventory,
     mounted: &[(NodeName, PathBuf)],
 ) -> Vec<Finding> {
     let mut found = Vec::new();
     for work in work {
-        let (service, spec) = (work.name(), Spec(&work.spec));
+        let (service, spec) = (work.name(), &work.spec);
         for path in spec.mounts().filter_map(|mount| mount.bound_path()).map(Path::new) {
             let disks = inventory
                 .swarm
@@ -30,7 +28,7 @@ pub fn warnings(
                 .flat_map(|(node, has)| has.disks.keys().map(move |at| (&*node.0, at)));
             let (nodes, points): (Vec<_>, Vec<_>) = disks.filter(|(_, at)| path.starts_with(at)).unzip();
             let mut others: Vec<_> =
-                eligible(spec.0, members).into_iter().filter_map(inventory_name).collect();
+                eligible(spec, members).into_iter().filter_map(Member::inventory_name).collect();
             let shown = path.display();
             let reported = mounted.iter().filter(|(node, _)| others.contains(&&*node.0)).map(|(_, at)| at);
             if points.into_iter().chain(reported).any(|at| at == path) {
@@ -44,14 +42,14 @@ pub fn warnings(
             others.retain(|node| !nodes.contains(node));
             others.sort_unstable();
             if may_mean_it && !others.is_empty() && !spec.is_global() {
-                let message = format!(
-                    "{service}: {shown} is on a disk of {}, but its tasks may also run on {}",
+                let statement = format!(
+                    "{shown} is on a disk of {}, but its tasks may also run on {}",
                     list(&nodes),
                     list(&others)
                 );
                 let help =
                     format!("add `node.labels.{NODE_LABEL} == {}` to its `placement.constraints`", nodes[0]);
-                found.push(advice(message, help));
+                found.push(Finding::of_service(service, statement, help));
             }
         }
     }
@@ -78,8 +76,8 @@ mod tests {
                 "Placement": {"Constraints": constraints},
             }});
             let found = warnings(
-                &[ServiceChange { spec, ..ServiceChange::default() }],
-                &members,
+                &[ServiceChange { spec: spec.into(), ..ServiceChange::default() }],
+                &skep_docker::read_all(members.to_vec()),
                 &inventory,
                 &[("n1".into(), "/srv/own".into())],
             );

@@ -1,38 +1,35 @@
 //! Settings that only newer engines know. Older ones drop them without a word.
 
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Feature, Node, Spec};
+use skep_docker::{Feature, Member, Spec};
 use skep_plan::cluster::Finding;
 
 use super::placement::eligible;
-use super::plan::advice;
-use super::tasks::node_name;
 
 /// Removes what a manager would drop, because it would be a difference for ever. Returns the warnings.
-pub(super) fn fit(spec: &mut Value, running: Option<&Value>, nodes: &[Value]) -> Vec<Finding> {
+pub(super) fn fit(spec: &mut Spec, running: Option<&Spec>, nodes: &[Member]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for feature @ &Feature { key, engine: needed, .. } in Feature::ALL {
-        let Some(reduced) = Spec(spec).without(feature) else { continue };
-        let (used, is_manager) = (eligible(spec, nodes), |node: &Value| Node(node).is_manager());
-        let is_old = |node: &&Value| version(Node(node)).is_some_and(|version| version < needed);
+        let Some(reduced) = spec.without(feature) else { continue };
+        let (used, is_manager) = (eligible(spec, nodes), |node: &Member| node.is_manager());
+        let is_old = |node: &&Member| version(node).is_some_and(|version| version < needed);
         let old: Vec<_> =
             nodes.iter().filter(|node| is_manager(node) || used.contains(node)).filter(is_old).collect();
         if old.iter().any(|node| is_manager(node))
-            && running.is_none_or(|running| Spec(running).without(feature).is_none())
+            && running.is_none_or(|running| running.without(feature).is_none())
         {
             *spec = reduced;
         }
         if !old.is_empty() {
-            let mut names: Vec<_> = old.into_iter().map(node_name).collect();
+            let mut names: Vec<_> = old.into_iter().map(Member::name).collect();
             names.sort_unstable();
-            let message = format!(
-                "{}: `{key}` needs engine {needed}, so it has no effect with the engine of {}",
-                Spec(spec).name(),
+            let statement = format!(
+                "`{key}` needs engine {needed}, so it has no effect with the engine of {}",
                 list(&names)
             );
-            warnings.push(advice(
-                message,
+            warnings.push(Finding::of_service(
+                spec.name(),
+                statement,
                 "remove it, or get newer engines with `engine.source` in the inventory",
             ));
         }
@@ -40,6 +37,6 @@ pub(super) fn fit(spec: &mut Value, running: Option<&Value>, nodes: &[Value]) ->
     warnings
 }
 
-fn version(node: Node<'_>) -> Option<u32> {
+fn version(node: &Member) -> Option<u32> {
     node.engine_version().split('.').next()?.parse().ok()
 }

@@ -1,32 +1,22 @@
 //! Whether a service runs as its specification says. Deploys, `stack ls` and `status` all ask here.
 
+mod cause;
+
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use skep_base::words::{count, list};
-use skep_docker::{Node, Spec, Task};
-use skep_plan::cluster::{AVAILABILITY_LABEL, Finding};
+use skep_base::words::count;
+use skep_docker::{Member, Service, SwarmSnapshot, Task, TaskState};
+use skep_plan::cluster::{AVAILABILITY_LABEL, Finding, NextCommand};
 
 use super::pins;
-use super::placement::{Unfit, eligible, unfit};
-use super::plan::{Observed, advice};
+use super::placement::{Unfit, eligible, may_start_on, unfit};
 use super::replicas::{NEXT_TRY, Replica, Replicas};
-use super::tasks::cause;
+pub(crate) use cause::{Cause, Progress, went_down};
+use cause::{NoPlace, Stop, TaskFailure};
 
 /// How long a task must run before it counts, unless a deploy follows `update_config.monitor`.
 pub(super) const MONITOR: Duration = Duration::from_secs(5);
-
-/// A part of the reason if only a restart gets the task a node. `ServiceHealth` is public, so it has no field for this.
-const FORGOTTEN: &str = "a node is back, but the swarm does not try to place its task again";
-/// The part of a reason before the command that gives the task a node.
-const UNTIL: &str = "takes no tasks until ";
-
-/// What an engine says if a task binds a path that its node lacks.
-const NO_PATH: &str = "bind source path does not exist";
-
-/// What a service waits for during that time.
-pub(super) const CHECKING: &str = "checking that it keeps running";
 
 /// How a service is, from good to bad.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -44,7 +34,7 @@ pub enum Condition {
     Failed,
 }
 
-/// The health of a service at one moment.
+/// The words of an [`Assessment`], for tables and JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceHealth {
     /// Its name in the swarm.
@@ -62,21 +52,14 @@ pub struct ServiceHealth {
 }
 
 impl ServiceHealth {
-    /// The health of a service.
-    pub fn of(service: &Value, observed: &Observed) -> Self {
-        Replicas::of(skep_docker::Service(service), observed).health()
-    }
-
-    /// The health of all services, by name.
-    pub fn of_all(observed: &Observed) -> Vec<Self> {
-        let mut all: Vec<_> = observed.services.iter().map(|service| Self::of(service, observed)).collect();
-        all.sort_by(|one, other| one.service.cmp(&other.service));
-        all
-    }
-
     /// Whether nothing is left to wait for.
     pub fn is_well(&self) -> bool {
         self.condition <= Condition::Running
+    }
+
+    /// Whether it does not get well by itself.
+    pub fn needs_help(&self) -> bool {
+        self.condition >= Condition::Stopped
     }
 
     /// `2/3 running: non-zero exit (1)`, or `finished, 1 task`.
@@ -88,100 +71,197 @@ impl ServiceHealth {
         }
     }
 
-    /// What to report. None unless somebody has to act.
-    pub fn finding(&self) -> Option<Finding> {
-        (self.condition >= Condition::Stopped)
-            .then(|| advice(format!("{}: {}", self.service, self.summary()), self.help()))
-    }
-
-    /// The next command if it is not well.
-    pub fn help(&self) -> String {
-        if let Some((_, command)) = self.reason.split(';').find_map(|part| part.split_once(UNTIL)) {
-            return format!("run {command}");
-        }
-        match (self.condition, &self.stack) {
-            _ if self.reason.contains(FORGOTTEN) => format!("run `skep stack restart {}`", self.service),
-            _ if self.reason.contains(NO_PATH) => {
-                "copy or create that path on the node of the task; the swarm tries again by itself".to_owned()
+    /// Where to look if the cause has no command of its own.
+    pub(crate) fn general_help(&self) -> String {
+        let service = &self.service;
+        match &self.stack {
+            None => format!("`skep stack logs {service}` may show why"),
+            Some(stack) if self.condition == Condition::Stopped => {
+                format!("deploy {stack} again, or go back: `skep stack rollback {service}`")
             }
-            (_, None) => format!("`skep stack logs {}` may show why", self.service),
-            (Condition::Stopped, Some(stack)) => {
-                format!("deploy {stack} again, or go back: `skep stack rollback {}`", self.service)
-            }
-            (_, Some(stack)) => format!("see `skep stack ps {stack}` and `skep stack logs {}`", self.service),
+            Some(stack) => format!("see `skep stack ps {stack}` and `skep stack logs {service}`"),
         }
     }
 }
 
-impl Observed {
-    /// Whether `skep shutdown` has stopped all services.
-    pub fn is_shut_down(&self) -> bool {
-        let nodes = || self.nodes.iter().map(Node);
-        nodes().all(|node| node.is_drained())
-            && nodes().any(|node| node.labels().get(AVAILABILITY_LABEL).is_some())
+/// The help if a task binds a path that its node lacks.
+pub(crate) const CREATE_THE_PATH: &str =
+    "copy or create that path on the node of the task; the swarm tries again by itself";
+
+/// How a service is at one moment, and why.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Assessment {
+    /// Its numbers, and the words for its cause.
+    pub health: ServiceHealth,
+    cause: Cause,
+}
+
+impl Assessment {
+    /// That of a service.
+    pub fn of(service: &Service, swarm: &SwarmSnapshot) -> Self {
+        Replicas::of(service, swarm).assess()
     }
+
+    /// Those of all services, by name.
+    pub fn of_all(swarm: &SwarmSnapshot) -> Vec<Self> {
+        let mut all: Vec<_> = swarm.services.iter().map(|service| Self::of(service, swarm)).collect();
+        all.sort_by(|one, other| one.health.service.cmp(&other.health.service));
+        all
+    }
+
+    /// What to report. None unless somebody has to act.
+    pub fn finding(&self) -> Option<Finding> {
+        self.health.needs_help().then(|| self.finding_with(self.health.summary()))
+    }
+
+    /// An error about the service with this statement, and with the help that follows from its cause.
+    pub fn finding_with(&self, statement: String) -> Finding {
+        let next = self.next_command();
+        let help = match &next {
+            Some(command) => command.to_string(),
+            None if self.cause.lacks_bound_path() => CREATE_THE_PATH.to_owned(),
+            None => self.health.general_help(),
+        };
+        Finding { next: next.map(Box::new), ..Finding::of_service(&self.health.service, statement, help) }
+    }
+
+    fn next_command(&self) -> Option<NextCommand> {
+        match &self.cause {
+            Cause::Forgotten => Some(NextCommand::Restart(self.health.service.clone())),
+            Cause::Unplaced { why: Some(NoPlace::ShutDown), .. } => Some(NextCommand::Start),
+            Cause::Unplaced { why: Some(NoPlace::Idle(node)), .. } => {
+                Some(NextCommand::Activate(node.clone()))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Whether `skep shutdown` has stopped all services.
+pub fn is_shut_down(swarm: &SwarmSnapshot) -> bool {
+    let was_noted = |member: &Member| member.labels().get(AVAILABILITY_LABEL).is_some();
+    swarm.members.iter().all(Member::is_drained) && swarm.members.iter().any(was_noted)
 }
 
 impl Replicas<'_> {
-    pub(super) fn health(&self) -> ServiceHealth {
-        let states = self.states();
-        let running = self.running();
-        let (mut condition, mut reason) = self.condition(&states);
-        let (old, stop) = (self.old(), self.why_stopped());
-        match stop {
-            Some(stop) if old > 0 || running < self.wanted => {
-                let left = match (old, running) {
-                    (0, 0) => ", and nothing runs".to_owned(),
-                    (0, _) => String::new(),
-                    _ => format!(" with {} of the old version", count(old, "task")),
-                };
-                let why =
-                    self.failed_in_update().map(|task| format!(": {}", cause(task.0))).unwrap_or_default();
-                (condition, reason) = (Condition::Stopped, format!("{stop}{left}{why}"));
-            }
-            None if condition <= Condition::Running && self.is_updating() => {
-                (condition, reason) = (Condition::Starting, CHECKING.to_owned())
-            }
-            None if condition == Condition::Failed && old > 0 => {
-                reason = format!("the new version fails: {reason}{}", self.about_lost_nodes())
-            }
-            None if condition > Condition::Running => reason += &self.about_lost_nodes(),
-            _ => {}
-        }
-        let stack = self.service.spec().labels().stack().map(str::to_owned);
-        ServiceHealth {
+    pub(super) fn assess(&self) -> Assessment {
+        let cause = self.stopped_update().unwrap_or_else(|| self.cause_in_tasks());
+        let health = ServiceHealth {
             service: self.service.name().to_owned(),
-            stack,
-            condition,
-            running,
+            stack: self.service.labels().stack().map(str::to_owned),
+            condition: cause.condition(),
+            running: self.running(),
             wanted: self.wanted,
-            reason,
-        }
+            reason: self.reason(&cause),
+        };
+        Assessment { health, cause }
     }
 
-    /// What follows from the tasks alone.
-    fn condition(&self, states: &[(Replica, Task<'_>)]) -> (Condition, String) {
-        let starting = |reason: &str| (Condition::Starting, reason.to_owned());
-        let is_young = |(state, task): &(Replica, Task<'_>)| {
-            *state == Replica::Runs && self.age(*task).is_some_and(|age| age < MONITOR)
+    /// The words for a cause, with what else explains it.
+    fn reason(&self, cause: &Cause) -> String {
+        let is_well = cause.condition() <= Condition::Running;
+        let only_waits = *cause == Cause::Starts(Progress::EndOfUpdate);
+        if is_well || only_waits || self.stop().is_some() {
+            return cause.to_string();
+        }
+        let lost = went_down(&self.nodes_to_blame());
+        if cause.condition() == Condition::Failed && self.old() > 0 {
+            return format!("the new version fails: {cause}{lost}");
+        }
+        format!("{cause}{lost}")
+    }
+
+    /// None unless the update has stopped before all replicas had the new version.
+    fn stopped_update(&self) -> Option<Cause> {
+        let stop = self.stop()?;
+        let old = self.old();
+        let running = self.running();
+        if old == 0 && running >= self.wanted {
+            return None;
+        }
+        Some(Cause::UpdateStopped {
+            stop,
+            old,
+            running,
+            failure: self.failed_in_update().map(TaskFailure::of),
+        })
+    }
+
+    /// Why the update does not go on. It waits for each new task to start or fail, and a node that is down reports neither.
+    fn stop(&self) -> Option<Stop> {
+        if self.service.update().is_paused() {
+            return Some(Stop::Paused);
+        }
+        let is_awaited =
+            |task: &Task| self.is_updating() && self.is_of_update(task) && task.state() != TaskState::Running;
+        let nodes: Vec<_> = self.lost_nodes(is_awaited).into_iter().map(str::to_owned).collect();
+        (!nodes.is_empty()).then_some(Stop::NodesDown(nodes))
+    }
+
+    /// What follows from the worst replica.
+    fn cause_in_tasks(&self) -> Cause {
+        let states = self.states();
+        let is_young = |(state, task): &(Replica, &Task)| {
+            *state == Replica::Runs && self.age(task).is_some_and(|age| age < MONITOR)
         };
-        match states.first() {
-            Some((Replica::Unplaced, task)) if self.is_forgotten(*task) && self.has_place() => {
-                (Condition::Failed, FORGOTTEN.to_owned())
-            }
-            Some((Replica::Unplaced, task)) => (
-                Condition::Failed,
-                self.lacks_network(*task).unwrap_or_else(|| cause(task.0) + &self.about_idle_nodes()),
-            ),
-            Some((Replica::GivenUp | Replica::Crashes, task)) => (Condition::Failed, cause(task.0)),
-            Some((Replica::Starts, task)) if task.has_ended() => starting(&cause(task.0)),
-            _ if self.old() > 0 => starting("old tasks are being replaced"),
-            Some((Replica::Starts, task)) => starting(task.state()),
-            _ if states.len() < self.wanted => starting("waiting for tasks"),
-            Some((Replica::Finished, _)) if self.wanted > 0 => (Condition::Finished, String::new()),
-            Some(_) if self.service.spec().is_job() => starting("the job has not ended"),
-            _ if states.iter().any(is_young) => starting(CHECKING),
-            _ => (Condition::Running, String::new()),
+        let cause = match states.first() {
+            Some((Replica::Unplaced, task)) => self.why_unplaced(task),
+            Some((Replica::GivenUp | Replica::Crashes, task)) => Cause::Fails(TaskFailure::of(task)),
+            Some((Replica::Starts, task)) if task.has_ended() => Cause::Restarts(TaskFailure::of(task)),
+            _ if self.old() > 0 => Cause::Starts(Progress::OldTasks),
+            Some((Replica::Starts, task)) => Cause::Starts(Progress::Task(task.state())),
+            _ if states.len() < self.wanted => Cause::Starts(Progress::NoTasks),
+            Some((Replica::Finished, _)) if self.wanted > 0 => Cause::Finished,
+            Some(_) if self.service.spec().is_job() => Cause::Starts(Progress::Job),
+            _ if states.iter().any(is_young) => Cause::Starts(Progress::YoungTasks),
+            _ => Cause::Runs,
+        };
+        let update_goes_on = self.is_updating() && self.stop().is_none();
+        if cause.condition() <= Condition::Running && update_goes_on {
+            return Cause::Starts(Progress::EndOfUpdate);
+        }
+        cause
+    }
+
+    fn why_unplaced(&self, task: &Task) -> Cause {
+        let has_place = !may_start_on(self.service.spec(), &self.swarm.members).is_empty();
+        if has_place && self.is_forgotten(task) {
+            return Cause::Forgotten;
+        }
+        if let Some(why) = self.lacks_network(task) {
+            return Cause::NoNetwork(why);
+        }
+        let why = if has_place { None } else { self.why_no_place() };
+        Cause::Unplaced { failure: TaskFailure::of(task), why }
+    }
+
+    /// Whether the scheduler's last reason counts more nodes as unavailable than there are. It never tries a waiting task
+    /// again once its service has changed in a way that keeps the tasks (moby/moby#53722).
+    fn is_forgotten(&self, task: &Task) -> bool {
+        let before = task.error().and_then(|error| Some(error.split_once(" not available for new tasks")?.0));
+        let counted = before.and_then(|text| text.rsplit([' ', '(']).nth(1)?.parse::<usize>().ok());
+        let idle = self.swarm.members.iter().filter(|member| !member.takes_tasks()).count();
+        counted.is_some_and(|counted| counted > idle) && self.age(task).is_some_and(|age| age >= NEXT_TRY)
+    }
+
+    /// Why no member can get a task. None if something else says so.
+    fn why_no_place(&self) -> Option<NoPlace> {
+        let spec = self.service.spec();
+        let fitting = eligible(spec, &self.swarm.members);
+        if is_shut_down(self.swarm) {
+            return Some(NoPlace::ShutDown);
+        }
+        if let Some(idle) = fitting.iter().find(|member| !member.is_down()) {
+            return Some(NoPlace::Idle(idle.name().to_owned()));
+        }
+        if let Some(down) = fitting.first() {
+            // A node that went down with a task is named anyway.
+            return self.nodes_to_blame().is_empty().then(|| NoPlace::Down(down.name().to_owned()));
+        }
+        // A pin has a finding of its own.
+        match unfit(&pins::unpinned(spec), &self.swarm.members)? {
+            Unfit::Constraint(text) => Some(NoPlace::Constraint(text)),
+            Unfit::Combination => None,
         }
     }
 
@@ -189,56 +269,8 @@ impl Replicas<'_> {
         self.service.update().is_underway()
     }
 
-    /// An update waits for each new task to start or fail, and a node that is down reports neither.
-    fn why_stopped(&self) -> Option<String> {
-        if self.service.update().is_paused() {
-            return Some("the update was stopped".to_owned());
-        }
-        let nodes = self
-            .lost_nodes(|task| self.is_updating() && self.is_of_update(task) && task.state() != "running");
-        (!nodes.is_empty()).then(|| format!("{} went down, so the update hangs", list(&nodes)))
-    }
-
     /// The last task that has failed since the update began.
-    pub(super) fn failed_in_update(&self) -> Option<Task<'_>> {
-        self.tasks.iter().copied().rfind(|task| self.has_failed(*task) && self.is_of_update(*task))
-    }
-
-    /// Whether the scheduler's last reason counts more nodes as unavailable than there are. It never tries a waiting task
-    /// again once its service has changed in a way that keeps the tasks (moby/moby#53722).
-    fn is_forgotten(&self, task: Task<'_>) -> bool {
-        let before = task.error().and_then(|error| Some(error.split_once(" not available for new tasks")?.0));
-        let counted = before.and_then(|text| text.rsplit([' ', '(']).nth(1)?.parse::<usize>().ok());
-        let idle = self.observed.nodes.iter().filter(|node| !Node(node).takes_tasks()).count();
-        counted.is_some_and(|counted| counted > idle) && self.age(task).is_some_and(|age| age >= NEXT_TRY)
-    }
-
-    fn has_place(&self) -> bool {
-        eligible(self.service.spec().0, &self.observed.nodes).into_iter().any(|node| Node(node).takes_tasks())
-    }
-
-    /// Names a node that could run the service if it took tasks. Empty if another one does.
-    fn about_idle_nodes(&self) -> String {
-        let nodes: Vec<_> =
-            eligible(self.service.spec().0, &self.observed.nodes).into_iter().map(Node).collect();
-        match (nodes.iter().find(|node| !node.is_down()), nodes.first()) {
-            _ if self.has_place() => String::new(),
-            _ if self.observed.is_shut_down() => "; no node takes tasks until `skep start`".to_owned(),
-            (Some(idle), _) => format!("; {0} {UNTIL}`skep node activate {0}`", idle.name()),
-            // A node that went down with a task is named anyway.
-            (None, Some(down)) if self.about_lost_nodes().is_empty() => format!("; {} is down", down.name()),
-            (None, Some(_)) => String::new(),
-            // A pin has a finding of its own.
-            (None, None) => match unfit(Spec(&pins::untied(self.service.spec())), &self.observed.nodes) {
-                Some(Unfit::Constraint(text)) => format!("; no node meets `{text}`"),
-                _ => String::new(),
-            },
-        }
-    }
-
-    /// `; n3 went down`, or nothing.
-    pub(super) fn about_lost_nodes(&self) -> String {
-        let nodes = self.nodes_to_blame();
-        if nodes.is_empty() { String::new() } else { format!("; {} went down", list(&nodes)) }
+    pub(super) fn failed_in_update(&self) -> Option<&Task> {
+        self.tasks.iter().copied().rfind(|task| self.has_failed(task) && self.is_of_update(task))
     }
 }

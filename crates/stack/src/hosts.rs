@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Node, Spec};
+use skep_docker::Member;
+use skep_docker::Spec;
 use skep_inventory::model::NodeName;
 use skep_inventory::nfs_options::address;
 use skep_plan::cluster::Finding;
@@ -48,23 +48,23 @@ pub struct Question {
 }
 
 /// The nodes to check, by their names in the inventory.
-pub fn questions(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<NodeName, Question> {
+pub fn questions(work: &[ServiceChange], nodes: &[Member]) -> BTreeMap<NodeName, Question> {
     let mut questions: BTreeMap<NodeName, Question> = BTreeMap::new();
     questions.extend(missing(work, nodes).into_values().flatten().map(|name| (name, Question::default())));
     for work in work {
-        if Spec(&work.spec).ports().any(|port| port.is_fixed()) {
-            for name in publishers(Spec(&work.spec), nodes) {
+        if work.spec.ports().any(|port| port.is_fixed()) {
+            for name in publishers(&work.spec, nodes) {
                 questions.entry(name).or_default();
             }
         }
-        let (paths, volumes) = (binds(Spec(&work.spec)), volumes(&work.spec));
-        if !paths.is_empty() || !volumes.is_empty() || publishes_on_all_nodes(Spec(&work.spec)) {
+        let (paths, volumes) = (binds(&work.spec), volumes(&work.spec));
+        if !paths.is_empty() || !volumes.is_empty() || publishes_on_all_nodes(&work.spec) {
             for node in eligible(&work.spec, nodes) {
-                let Some(name) = name(Node(node)) else { continue };
+                let Some(name) = name(node) else { continue };
                 let question = questions.entry(name).or_default();
                 question.paths.extend(paths.iter().cloned());
                 // A drained node starts no task, so it has to mount nothing now.
-                if !Node(node).is_drained() {
+                if !node.is_drained() {
                     question.volumes.extend(volumes.iter().cloned());
                 }
             }
@@ -74,19 +74,10 @@ pub fn questions(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<NodeName, 
 }
 
 /// Returns errors and warnings. It is an error if no node has a path or can mount a volume, because the service cannot
-/// run then.
+/// run then. `unmounted` has the disks that are missing, each with its finding.
 pub fn findings(
     work: &[ServiceChange],
-    nodes: &[Value],
-    seen: &BTreeMap<NodeName, HostAnswer>,
-) -> (Vec<Finding>, Vec<Finding>) {
-    findings_with_disks(work, nodes, seen, &[])
-}
-
-/// The same, if these disks are not mounted.
-pub fn findings_with_disks(
-    work: &[ServiceChange],
-    nodes: &[Value],
+    nodes: &[Member],
     seen: &BTreeMap<NodeName, HostAnswer>,
     unmounted: &[(&std::path::Path, Finding)],
 ) -> (Vec<Finding>, Vec<Finding>) {
@@ -94,11 +85,11 @@ pub fn findings_with_disks(
     for work in work {
         let service = work.name();
         let all: Vec<_> =
-            names(Spec(&work.spec), nodes).into_iter().filter(|name| seen.contains_key(name)).collect();
-        for (is_error, finding) in taken_ports(Spec(&work.spec), nodes, seen) {
+            names(&work.spec, nodes).into_iter().filter(|name| seen.contains_key(name)).collect();
+        for (is_error, finding) in taken_ports(&work.spec, nodes, seen) {
             (if is_error { &mut errors } else { &mut warnings }).push(finding);
         }
-        for path in binds(Spec(&work.spec)) {
+        for path in binds(&work.spec) {
             let without: Vec<_> = all.iter().filter(|name| seen[*name].missing.contains(&path)).collect();
             if without.is_empty() {
                 continue;
@@ -112,17 +103,15 @@ pub fn findings_with_disks(
                         have it in `placement.constraints`"
                 }
             };
-            let message = format!(
-                "{service}: there is no {} on {}, where its tasks may run",
-                path.display(),
-                list(&without)
-            );
+            let statement =
+                format!("there is no {} on {}, where its tasks may run", path.display(), list(&without));
             let of = if without.len() == all.len() { &mut errors } else { &mut warnings };
             let cause = unmounted
                 .iter()
                 .find(|(at, it)| path.starts_with(at) && without.iter().any(|node| it.nodes.contains(node)));
-            of.push(advice(
-                message,
+            of.push(Finding::of_service(
+                service,
+                statement,
                 cause.map_or(help.to_owned(), |(_, it)| format!("{}: {}", it.message, it.help())),
             ));
         }
@@ -134,22 +123,23 @@ pub fn findings_with_disks(
             }
         }
         for ((volume, fault), on) in faulty {
-            let (message, help) = about_volume(service, volume, fault, &list(&on));
+            let (statement, help) = about_volume(volume, fault, &list(&on));
             let fails = on.len() == all.len() && *fault != VolumeTrouble::Other;
-            (if fails { &mut errors } else { &mut warnings }).push(advice(message, help));
+            (if fails { &mut errors } else { &mut warnings })
+                .push(Finding::of_service(service, statement, help));
         }
         let without: Vec<_> = all.iter().filter(|name| seen[*name].lacks_ip_vs).collect();
-        if publishes_on_all_nodes(Spec(&work.spec)) && !without.is_empty() {
-            let message = format!("{service}: the kernel of {} lacks IP_VS: {NO_IP_VS}", list(&without));
-            warnings.push(advice(message, WITHOUT_IP_VS));
+        if publishes_on_all_nodes(&work.spec) && !without.is_empty() {
+            let statement = format!("the kernel of {} lacks IP_VS: {NO_IP_VS}", list(&without));
+            warnings.push(Finding::of_service(service, statement, WITHOUT_IP_VS));
         }
     }
     (errors, warnings)
 }
 
 /// The nodes on which these services may run.
-pub fn nodes_of<'w>(work: impl Iterator<Item = &'w ServiceChange>, nodes: &[Value]) -> BTreeSet<NodeName> {
-    work.flat_map(|work| names(Spec(&work.spec), nodes)).collect()
+pub fn nodes_of<'w>(work: impl Iterator<Item = &'w ServiceChange>, nodes: &[Member]) -> BTreeSet<NodeName> {
+    work.flat_map(|work| names(&work.spec, nodes)).collect()
 }
 
 /// Refuses an encrypted network between nodes of which one lacks ESP. The tasks would run, and reach no other node.
@@ -169,7 +159,7 @@ pub fn without_esp(
 
 fn unknown_plugins(
     work: &[ServiceChange],
-    nodes: &[Value],
+    nodes: &[Member],
     seen: &BTreeMap<NodeName, HostAnswer>,
 ) -> Vec<Finding> {
     let programs = missing(work, nodes).into_iter().filter(|(plugin, _)| !Plugin::is_managed(plugin));
@@ -185,15 +175,11 @@ fn unknown_plugins(
 }
 
 /// The published ports that programs of the nodes have, each with whether that prevents the deploy.
-fn taken_ports(
-    spec: Spec<'_>,
-    nodes: &[Value],
-    seen: &BTreeMap<NodeName, HostAnswer>,
-) -> Vec<(bool, Finding)> {
+fn taken_ports(spec: &Spec, nodes: &[Member], seen: &BTreeMap<NodeName, HostAnswer>) -> Vec<(bool, Finding)> {
     let service = spec.name();
     let mut findings = Vec::new();
     for port in spec.ports() {
-        let all = names(if port.on_host { spec } else { Spec(&Value::Null) }, nodes);
+        let all = if port.on_host { names(spec, nodes) } else { names(&Spec::default(), nodes) };
         let mut programs: BTreeMap<&str, Vec<&NodeName>> = BTreeMap::new();
         for (name, seen) in seen.iter().filter(|(name, _)| all.contains(name)) {
             if let Some(own) = seen
@@ -217,9 +203,8 @@ fn taken_ports(
                 }
                 _ => (false, "would get no more connections", OTHER_PORT),
             };
-            let message =
-                format!("{service}: {program} has the port {} on {}, and {effect}", port.number, list(&on));
-            findings.push((is_error, advice(message, help)));
+            let statement = format!("{program} has the port {} on {}, and {effect}", port.number, list(&on));
+            findings.push((is_error, Finding::of_service(service, statement, help)));
         }
     }
     findings
@@ -232,65 +217,66 @@ const RESOLVED: &str = "on these nodes, write the lines `[Resolve]` and `DNSStub
 const OTHER_PORT: &str = "publish another port, or move that program to another port";
 
 /// The nodes on which a service may publish ports.
-fn publishers(spec: Spec<'_>, nodes: &[Value]) -> Vec<NodeName> {
-    names(if publishes_on_all_nodes(spec) { Spec(&Value::Null) } else { spec }, nodes)
+fn publishers(spec: &Spec, nodes: &[Member]) -> Vec<NodeName> {
+    if publishes_on_all_nodes(spec) { names(&Spec::default(), nodes) } else { names(spec, nodes) }
 }
 
-fn about_volume(service: &str, volume: &Volume, fault: &VolumeTrouble, nodes: &str) -> (String, String) {
+fn about_volume(volume: &Volume, fault: &VolumeTrouble, nodes: &str) -> (String, String) {
     let Volume { name, device, options, .. } = volume;
     let server = address(options).unwrap_or_default();
     match fault {
         VolumeTrouble::NoDirectory => (
-            format!("{service}: the server {server} has no directory `{device}`"),
+            format!("the server {server} has no directory `{device}`"),
             "create it there, or correct the path".to_owned(),
         ),
         VolumeTrouble::Mount(reason) => (
-            format!("{service}: {nodes} cannot mount `{device}` of {server}: {reason}"),
+            format!("{nodes} cannot mount `{device}` of {server}: {reason}"),
             hint(reason)
                 .unwrap_or("check the server with `skep audit`, and that its exports name these nodes")
                 .to_owned(),
         ),
         VolumeTrouble::Other => (
-            format!("{service}: {nodes} would keep the old options of the volume `{name}`"),
+            format!("{nodes} would keep the old options of the volume `{name}`"),
             "after the deploy, run `skep stack recreate-volumes STACK`; or write `share: NAME`".to_owned(),
         ),
     }
 }
 
-fn names(spec: Spec<'_>, nodes: &[Value]) -> Vec<NodeName> {
-    let mut names: Vec<NodeName> = eligible(spec.0, nodes).into_iter().map(Node).filter_map(name).collect();
+fn names(spec: &Spec, nodes: &[Member]) -> Vec<NodeName> {
+    let mut names: Vec<NodeName> = eligible(spec, nodes).into_iter().filter_map(name).collect();
     names.sort();
     names
 }
 
-fn name(node: Node<'_>) -> Option<NodeName> {
+fn name(node: &Member) -> Option<NodeName> {
     node.inventory_name().filter(|_| !node.is_down()).map(NodeName::from)
 }
 
-fn binds(spec: Spec<'_>) -> BTreeSet<PathBuf> {
+fn binds(spec: &Spec) -> BTreeSet<PathBuf> {
     spec.mounts().filter_map(|mount| mount.bound_path()).map(PathBuf::from).collect()
 }
 
 /// Whether the service publishes ports on all nodes, not only on those with its tasks.
-fn publishes_on_all_nodes(spec: Spec<'_>) -> bool {
+fn publishes_on_all_nodes(spec: &Spec) -> bool {
     spec.ports().any(|port| !port.on_host)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use serde_json::json;
     use skep_plan::cluster::NODE_LABEL;
 
     use super::*;
 
     fn work(spec: Value) -> Vec<ServiceChange> {
-        vec![ServiceChange { spec, ..ServiceChange::default() }]
+        vec![ServiceChange { spec: spec.into(), ..ServiceChange::default() }]
     }
 
     #[test]
     fn paths_are_looked_for_where_tasks_may_run() {
         let node = |name: &str, role: &str| json!({"ID": name, "Spec": {"Role": role, "Labels": {NODE_LABEL: name}}});
-        let nodes = [node("n1", "manager"), node("n2", "worker"), node("n3", "worker")];
+        let nodes = [node("n1", "manager"), node("n2", "worker"), node("n3", "worker")].map(Member::from);
         let spec = |constraint: &str| {
             json!({"Name": "s_web", "TaskTemplate": {
                 "ContainerSpec": {"Mounts": [{"Type": "bind", "Source": "/srv/x"}, {"Type": "volume", "Source": "v"}]},
@@ -304,15 +290,15 @@ mod tests {
             HostAnswer { missing: asked[&NodeName::from("n2")].paths.clone(), ..HostAnswer::default() };
         let seen =
             |n3: &HostAnswer| BTreeMap::from([("n2".into(), missing.clone()), ("n3".into(), n3.clone())]);
-        let (errors, warnings) = findings(&workers, &nodes, &seen(&missing));
+        let (errors, warnings) = findings(&workers, &nodes, &seen(&missing), &[]);
         assert!(errors[0].message.contains("no /srv/x on n2 and n3") && warnings.is_empty(), "{errors:?}");
-        let (errors, warnings) = findings(&workers, &nodes, &seen(&HostAnswer::default()));
+        let (errors, warnings) = findings(&workers, &nodes, &seen(&HostAnswer::default()), &[]);
         assert!(warnings[0].message.contains("no /srv/x on n2,") && errors.is_empty(), "{warnings:?}");
     }
 
     #[test]
     fn the_stub_of_resolved_is_switched_off_and_encryption_needs_esp() {
-        let nodes = [json!({"ID": "n1", "Spec": {"Labels": {NODE_LABEL: "n1"}}})];
+        let nodes = [json!({"ID": "n1", "Spec": {"Labels": {NODE_LABEL: "n1"}}})].map(Member::from);
         let port = json!({"PublishMode": "host", "PublishedPort": 53, "Protocol": "udp"});
         let dns = work(json!({"Name": "s_dns", "EndpointSpec": {"Ports": [port]}}));
         let listeners = crate::listeners::read(
@@ -322,7 +308,7 @@ mod tests {
             "n1".into(),
             HostAnswer { listeners, lacks_esp: true, ..HostAnswer::default() },
         )]);
-        assert!(findings(&dns, &nodes, &seen).0[0].help().contains("DNSStubListener=no"));
+        assert!(findings(&dns, &nodes, &seen, &[]).0[0].help().contains("DNSStubListener=no"));
         assert_eq!(without_esp("safe", &["n1".into()].into(), &seen), None, "nothing leaves the node");
         let refusal = without_esp("safe", &["n1".into(), "n2".into()].into(), &seen).unwrap();
         assert!(refusal.message.contains("of n1 lacks CONFIG_INET_ESP"));
@@ -330,7 +316,7 @@ mod tests {
 
     #[test]
     fn ports_of_the_mesh_need_a_kernel_that_can() {
-        let nodes = [json!({"ID": "n1", "Spec": {"Labels": {NODE_LABEL: "n1"}}})];
+        let nodes = [json!({"ID": "n1", "Spec": {"Labels": {NODE_LABEL: "n1"}}})].map(Member::from);
         let port = |mode: &str| {
             work(
                 json!({"Name": "s_web", "EndpointSpec": {"Ports": [{"PublishMode": mode, "TargetPort": 80}]}}),
@@ -338,6 +324,6 @@ mod tests {
         };
         assert!(questions(&port("host"), &nodes).is_empty());
         let seen = BTreeMap::from([("n1".into(), HostAnswer { lacks_ip_vs: true, ..HostAnswer::default() })]);
-        assert!(findings(&port("ingress"), &nodes, &seen).1[0].message.contains("lacks IP_VS"));
+        assert!(findings(&port("ingress"), &nodes, &seen, &[]).1[0].message.contains("lacks IP_VS"));
     }
 }

@@ -137,7 +137,7 @@ pub fn without_digest(name: &str) -> String {
 
 /// Whether a service has the image that its file names, in any version of its tag. `docker service update --image` leaves
 /// the label with the written name as it was.
-pub fn has_image(running: skep_docker::Spec<'_>, written: &str) -> bool {
+pub fn has_image(running: &skep_docker::Spec, written: &str) -> bool {
     let (runs, wanted) = (Image::read(running.image()), Image::read(written));
     let is_local = runs.digest.is_none() && runs.exact_digest().is_some();
     let tag = |image: &Image| image.tag.clone().unwrap_or_else(|| "latest".to_owned());

@@ -2,15 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-use skep_docker::{Node, Service, Spec};
+use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 
 use super::image::Image;
 use super::placement::eligible;
-use super::plan::{ImageSource, Images, Observed, Planned, ServiceAction};
+use super::plan::{ImageSource, Images, Planned, ServiceAction};
 use super::pushed;
-use super::tasks::{inventory_name, is_down};
 
 /// An image, and the nodes that need it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -36,14 +34,14 @@ pub type Needs = BTreeMap<String, Need>;
 
 impl Need {
     /// The need of a service, while none of its tasks stops or starts.
-    pub fn of(spec: Spec<'_>, observed: &Observed) -> Self {
+    pub fn of(spec: &Spec, swarm: &SwarmSnapshot) -> Self {
         let (image, written) = (Image::read(spec.image()), spec.written_image().unwrap_or_default());
         let exact = image.exact_digest();
         Self {
             only_from_skep: image.digest.is_none() && exact.is_some(),
-            is_pushed: pushed::find(observed, written).is_some_and(|(_, one)| Some(one.digest) == exact),
+            is_pushed: pushed::find(swarm, written).is_some_and(|(_, one)| Some(one.digest) == exact),
             digest: exact.or(image.tag).unwrap_or_else(|| "latest".to_owned()),
-            allowed: names(eligible(spec.0, &observed.nodes).into_iter().filter(|node| !is_down(node))),
+            allowed: names(eligible(spec, &swarm.members).into_iter().filter(|node| !node.is_down())),
             ..Self::default()
         }
     }
@@ -55,9 +53,9 @@ impl Need {
 
     /// The need if new tasks take the place of those of `running`, or are the first ones.
     #[must_use]
-    pub fn instead_of(mut self, running: Option<&Value>, observed: &Observed) -> Self {
-        let (active, used) =
-            (self.active(observed), running.map(|it| nodes_of(Service(it), observed)).unwrap_or_default());
+    pub fn in_place_of(mut self, running: Option<&Service>, swarm: &SwarmSnapshot) -> Self {
+        let active = self.active(swarm);
+        let used = names(running.into_iter().flat_map(|service| swarm.runs_on(service)));
         if !used.is_empty() {
             let staying = &used & &active;
             self.replacing = if staying.is_empty() { active.clone() } else { staying };
@@ -68,17 +66,17 @@ impl Need {
 
     /// The need if the tasks may go to any node that takes tasks, whether they have started yet or not.
     #[must_use]
-    pub fn anywhere(self, observed: &Observed) -> Self {
-        let active = self.active(observed);
-        Self { replacing: active.clone(), candidates: active, ..self.instead_of(None, observed) }
+    pub fn on_any_node(self, swarm: &SwarmSnapshot) -> Self {
+        let active = self.active(swarm);
+        Self { replacing: active.clone(), candidates: active, ..self.in_place_of(None, swarm) }
     }
 
-    fn active(&self, observed: &Observed) -> BTreeSet<NodeName> {
-        &self.allowed - &names(observed.nodes.iter().filter(|node| Node(node).is_drained()))
+    fn active(&self, swarm: &SwarmSnapshot) -> BTreeSet<NodeName> {
+        &self.allowed - &names(swarm.members.iter().filter(|node| node.is_drained()))
     }
 
     /// Adds it to those of other services.
-    pub fn add_to(mut self, needs: &mut Needs, spec: Spec<'_>) {
+    pub fn add_to(mut self, needs: &mut Needs, spec: &Spec) {
         if !self.is_exact() {
             // The user may have built it on some nodes only.
             self.allowed.clone_from(&self.replacing);
@@ -98,40 +96,29 @@ impl Need {
 /// not wait.
 pub fn needs(
     planned: &Planned,
-    observed: &Observed,
+    swarm: &SwarmSnapshot,
     images: &Images,
     detach: bool,
 ) -> BTreeMap<String, Need> {
     let starts = |work: &super::plan::ServiceChange| !detach && (work.running.is_none() || work.restarts);
     let changed = planned.work.iter().map(|work| (&work.spec, work.running.as_ref(), starts(work)));
     let unchanged = planned.shown.services.iter().filter(|service| service.fate == ServiceAction::Unchanged);
-    let unchanged = unchanged
-        .filter_map(|service| Some((Service(observed.service(&service.name)?).spec().0, None, false)));
+    let unchanged = unchanged.filter_map(|service| Some((swarm.service(&service.name)?.spec(), None, false)));
     let mut needs = Needs::new();
     for (spec, running, starts) in changed.chain(unchanged) {
-        let resolved = images.get(Spec(spec).written_image().unwrap_or_default());
-        let mut need = Need::of(Spec(spec), observed);
+        let resolved = images.get(spec.written_image().unwrap_or_default());
+        let mut need = Need::of(spec, swarm);
         need.only_from_skep |= resolved
             .is_some_and(|resolved| resolved.as_ref().is_ok_and(|one| one.source != ImageSource::Registry));
         if starts {
-            need.instead_of(running, observed).add_to(&mut needs, Spec(spec));
+            need.in_place_of(running, swarm).add_to(&mut needs, spec);
         } else if need.only_from_skep {
-            need.add_to(&mut needs, Spec(spec));
+            need.add_to(&mut needs, spec);
         }
     }
     needs
 }
 
-/// The nodes on which tasks of a service run.
-pub fn nodes_of(service: Service<'_>, observed: &Observed) -> BTreeSet<NodeName> {
-    names(
-        observed
-            .tasks_of(service.0)
-            .filter(|task| observed.runs(task))
-            .filter_map(|task| observed.node_of(task)),
-    )
-}
-
-fn names<'n>(nodes: impl Iterator<Item = &'n Value>) -> BTreeSet<NodeName> {
-    nodes.filter_map(inventory_name).map(NodeName::from).collect()
+fn names<'n>(nodes: impl Iterator<Item = &'n Member>) -> BTreeSet<NodeName> {
+    nodes.filter_map(Member::inventory_name).map(NodeName::from).collect()
 }

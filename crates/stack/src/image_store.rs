@@ -1,11 +1,13 @@
 //! The images that a node has, and which of them nothing needs.
 
 use serde::Serialize;
-use serde_json::Value;
-use skep_docker::{Container, Info, Service, StoredImage};
+use skep_docker::Container;
+use skep_docker::Info;
+use skep_docker::Service;
+use skep_docker::StoredImage;
+use skep_docker::SwarmSnapshot;
 
 use super::image::Image;
-use super::observed::Observed;
 use super::pushed;
 
 /// The way out if the classic store cannot do something.
@@ -21,10 +23,9 @@ pub enum Store {
     Containerd,
 }
 
-impl Store {
-    /// From the answer to `/info`.
-    pub fn of(info: &Value) -> Self {
-        if Info(info).has_containerd_store() { Self::Containerd } else { Self::Classic }
+impl From<Info<'_>> for Store {
+    fn from(info: Info<'_>) -> Self {
+        if info.has_containerd_store() { Self::Containerd } else { Self::Classic }
     }
 }
 
@@ -39,15 +40,15 @@ pub struct Stored {
     pub bytes: u64,
 }
 
-impl Stored {
-    /// From an item of `/images/json`.
-    pub fn read(image: &Value) -> Self {
-        let image = StoredImage(image);
+impl From<&StoredImage> for Stored {
+    fn from(image: &StoredImage) -> Self {
         let mut names: Vec<_> = image.names().map(str::to_owned).collect();
         names.dedup();
         Self { id: image.id().to_owned(), names, bytes: image.bytes() }
     }
+}
 
+impl Stored {
     /// Whether an engine takes this image for a service with that name.
     pub fn is(&self, wanted: &str) -> bool {
         let image = Image::read(wanted);
@@ -71,17 +72,17 @@ impl Stored {
     }
 
     /// What needs the image, as texts for people. `containers` are those of its node. Empty if it may be removed.
-    pub fn users(&self, swarm: &Observed, containers: &[Value]) -> Vec<String> {
-        let user = |service: Service<'_>| match service.previous() {
+    pub fn needed_by(&self, swarm: &SwarmSnapshot, containers: &[Container]) -> Vec<String> {
+        let user = |service: &Service| match service.previous() {
             _ if self.is(service.spec().image()) => Some(service.name().to_owned()),
             Some(previous) if self.is(previous.image()) => Some(format!("a rollback of {}", service.name())),
             _ => None,
         };
-        let mut users: Vec<_> = swarm.services.iter().map(Service).filter_map(user).collect();
+        let mut users: Vec<_> = swarm.services.iter().filter_map(user).collect();
         if pushed::all(swarm).iter().any(|one| self.is(&one.local_name())) {
             users.push("`skep image push`".to_owned());
         }
-        if users.is_empty() && containers.iter().any(|container| Container(container).image_id() == self.id) {
+        if users.is_empty() && containers.iter().any(|container| container.image_id() == self.id) {
             users.push("a container".to_owned());
         }
         users
@@ -97,9 +98,14 @@ mod tests {
     #[test]
     fn the_store_is_asked_and_not_guessed_from_the_version() {
         let status = json!([["driver-type", "io.containerd.snapshotter.v1"]]);
-        assert_eq!(Store::of(&json!({ "ServerVersion": "26.1", "DriverStatus": status })), Store::Containerd);
         assert_eq!(
-            Store::of(&json!({ "ServerVersion": "29.0", "DriverStatus": [["Backing Filesystem", "extfs"]] })),
+            Store::from(Info(&json!({ "ServerVersion": "26.1", "DriverStatus": status }))),
+            Store::Containerd
+        );
+        assert_eq!(
+            Store::from(Info(
+                &json!({ "ServerVersion": "29.0", "DriverStatus": [["Backing Filesystem", "extfs"]] })
+            )),
             Store::Classic
         );
     }
@@ -112,7 +118,7 @@ mod tests {
             json!({ "Spec": spec("nginx:1@sha256:2"), "PreviousSpec": spec("docker.io/library/nginx:1@sha256:1") }),
             json!({ "Spec": spec("own") }),
         ];
-        let swarm = Observed { services, ..Observed::default() };
+        let swarm = SwarmSnapshot { services: skep_docker::read_all(services), ..SwarmSnapshot::default() };
         for (image, expected) in [
             (json!({ "RepoDigests": ["nginx@sha256:2"] }), &["web"][..]),
             (json!({ "RepoDigests": ["nginx@sha256:1"] }), &["a rollback of web"]),
@@ -122,7 +128,8 @@ mod tests {
             (json!({ "RepoTags": ["nginx:1"], "RepoDigests": ["nginx@sha256:0"] }), &[]),
         ] {
             assert_eq!(
-                Stored::read(&image).users(&swarm, &[json!({ "ImageID": "sha256:c" })]),
+                Stored::from(&StoredImage::from(&image))
+                    .needed_by(&swarm, &[Container::from(&json!({ "ImageID": "sha256:c" }))]),
                 expected,
                 "{image}"
             );

@@ -5,6 +5,7 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
+pub mod adapters;
 pub mod addresses;
 pub mod compare;
 pub mod config;
@@ -50,7 +51,7 @@ mod features;
 pub mod ledger;
 mod long_form;
 mod merge;
-mod observed;
+
 mod ports;
 pub mod recovery;
 mod replicas;

@@ -1,39 +1,39 @@
 //! Networks that a swarm accepts, but that do not work.
 
 use ipnet::IpNet;
-use skep_docker::{Network, Node, Spec};
+use skep_docker::{Network, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
 use skep_plan::plan::upgrade::known::{self, release};
 
-use super::plan::{Observed, advice};
+use super::plan::advice;
 
 const NO_IPV6: &str = "Docker 29 allocates no overlay network with an IPv6 subnet (moby issue 52469)";
 
 /// Its subnets. Engine 29 does not return them as they were written.
-pub(super) fn subnets(network: Network<'_>) -> Vec<IpNet> {
+pub(super) fn subnets(network: &Network) -> Vec<IpNet> {
     network.subnets().iter().filter_map(|subnet| Some(subnet.parse::<IpNet>().ok()?.trunc())).collect()
 }
 
-fn has_ipv6(network: Network<'_>) -> bool {
+fn has_ipv6(network: &Network) -> bool {
     network.is_overlay() && subnets(network).iter().any(|subnet| subnet.addr().is_ipv6())
 }
 
-fn lacks_ipv6(swarm: &Observed) -> bool {
-    let managers = swarm.nodes.iter().map(Node).filter(|node| node.is_manager());
+fn lacks_ipv6(swarm: &SwarmSnapshot) -> bool {
+    let managers = swarm.members.iter().filter(|node| node.is_manager());
     !managers.filter_map(|node| release(node.engine_version())).all(known::allocates_ipv6)
 }
 
 /// The warning for a network, if the managers have or get engine 29.
-pub fn ipv6_warning(network: Network<'_>) -> Option<Finding> {
+pub fn ipv6_warning(network: &Network) -> Option<Finding> {
     let message = format!("{NO_IPV6}, so no task starts in `{}`", network.name());
     let help = "take that subnet out of its file, and give the network a new name there; or keep the managers at Docker 28";
     has_ipv6(network).then(|| advice(message, help))
 }
 
 /// What the engines of this swarm do wrong with a network.
-pub(super) fn warnings(network: Network<'_>, swarm: &Observed) -> Vec<Finding> {
+pub(super) fn warnings(network: &Network, swarm: &SwarmSnapshot) -> Vec<Finding> {
     let engines =
-        swarm.nodes.iter().map(Node).filter_map(|node| Some((release(node.engine_version())?, node.name())));
+        swarm.members.iter().filter_map(|node| Some((release(node.engine_version())?, node.name())));
     let engines: Vec<_> = engines.collect();
     let parted = (network.is_encrypted() && known::parts_encrypted_networks(&engines)).then(|| {
         let (name, engines) = (network.name(), known::listed(&engines));
@@ -45,10 +45,7 @@ pub(super) fn warnings(network: Network<'_>, swarm: &Observed) -> Vec<Finding> {
 }
 
 /// Refuses subnets that cannot hold the tasks even on one node. Four addresses go to that node and the network itself.
-pub(super) fn too_small<'s>(
-    network: Network<'_>,
-    services: impl Iterator<Item = Spec<'s>>,
-) -> Option<Finding> {
+pub(super) fn too_small<'s>(network: &Network, services: impl Iterator<Item = &'s Spec>) -> Option<Finding> {
     let users = services.filter(|spec| spec.template().networks().any(|name| name == network.name()));
     let tasks: u64 = users.map(|spec| spec.replicas().unwrap_or(1)).sum();
     let size: u64 =
@@ -64,9 +61,9 @@ pub(super) fn too_small<'s>(
 
 /// Why a network has no addresses. The swarm does not say that, and lists such a network without its subnets. So the
 /// cause is exact only for the specification of a network.
-pub fn unallocated(network: Network<'_>, swarm: &Observed) -> String {
+pub fn unallocated(network: &Network, swarm: &SwarmSnapshot) -> String {
     let own = subnets(network);
-    let overlap = swarm.networks.iter().map(Network).find_map(|other| {
+    let overlap = swarm.networks.iter().find_map(|other| {
         let theirs = subnets(other)
             .into_iter()
             .find(|it| own.iter().any(|own| own.contains(it) || it.contains(own)))?;
@@ -82,9 +79,9 @@ pub fn unallocated(network: Network<'_>, swarm: &Observed) -> String {
 }
 
 /// The same for the first such network of a service. None if it has none.
-pub(super) fn unallocated_of(spec: Spec<'_>, swarm: &Observed) -> Option<String> {
-    let is_used = |network: &Network<'_>| spec.template().networks().any(|id| id == network.id());
-    let network = swarm.networks.iter().map(Network).filter(|it| it.is_unallocated()).find(is_used)?;
+pub(super) fn unallocated_of(spec: &Spec, swarm: &SwarmSnapshot) -> Option<String> {
+    let is_used = |network: &&Network| spec.template().networks().any(|id| id == network.id());
+    let network = swarm.networks.iter().filter(|it| it.is_unallocated()).find(is_used)?;
     Some(unallocated(network, swarm))
 }
 
@@ -94,10 +91,14 @@ mod tests {
 
     use super::*;
 
-    fn swarm(versions: [&str; 2]) -> Observed {
+    fn swarm(versions: [&str; 2]) -> SwarmSnapshot {
         let node = |version| json!({"Spec": {"Role": "manager"}, "ManagerStatus": {}, "Description": {"Engine": {"EngineVersion": version}}});
         let ingress = json!({"Name": "ingress", "IPAM": {"Config": [{"Subnet": "10.0.0.0/24"}]}});
-        Observed { nodes: versions.map(node).into(), networks: vec![ingress], ..Observed::default() }
+        SwarmSnapshot {
+            members: versions.map(node).map(Into::into).into(),
+            networks: vec![ingress.into()],
+            ..SwarmSnapshot::default()
+        }
     }
 
     #[test]
@@ -110,8 +111,8 @@ mod tests {
             let network =
                 json!({"Name": "web", "Driver": "overlay", "IPAM": {"Config": [{"Subnet": subnet}]}});
             let swarm = swarm([version; 2]);
-            assert!(unallocated(Network(&network), &swarm).contains(cause), "{subnet} {version}");
-            assert_eq!(warnings(Network(&network), &swarm).len(), warned, "{subnet} {version}");
+            assert!(unallocated(&network.clone().into(), &swarm).contains(cause), "{subnet} {version}");
+            assert_eq!(warnings(&network.clone().into(), &swarm).len(), warned, "{subnet} {version}");
         }
     }
 
@@ -121,7 +122,7 @@ mod tests {
         let is_refused = |subnet| {
             let network =
                 json!({"Name": "web", "Driver": "overlay", "IPAM": {"Config": [{"Subnet": subnet}]}});
-            too_small(Network(&network), [Spec(&spec)].into_iter()).is_some()
+            too_small(&network.clone().into(), [Spec::of(&spec)].into_iter()).is_some()
         };
         assert_eq!(["10.9.0.0/30", "10.9.0.0/29", "fd00::/64"].map(is_refused), [true, false, false]);
     }
@@ -129,7 +130,7 @@ mod tests {
     #[test]
     fn an_encrypted_network_needs_engines_that_fit_together() {
         let network = json!({"Name": "web", "Options": {"encrypted": ""}});
-        let warned = |versions| warnings(Network(&network), &swarm(versions)).len();
+        let warned = |versions| warnings(&network.clone().into(), &swarm(versions)).len();
         assert_eq!([["26.1.5", "29.1.3"], ["29.1.3", "29.1.3"], ["26.1.5", "29.7.2"]].map(warned), [1, 0, 0]);
     }
 }

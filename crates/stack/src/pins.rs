@@ -1,22 +1,61 @@
-//! The constraints that keep a service on the node with its volume.
+//! Pins: a label on the node that has a volume, and a constraint that keeps services on the node with that label.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use skep_agent::backup::folders::{label_key, labelled_volume};
 use skep_base::words::typed_word;
-use skep_docker::{EditSpec, Node, Service, Spec};
+use skep_docker::{Member, Service, Spec, SwarmSnapshot};
+use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_labels::Place;
 
 use super::local_files::data_of;
-use super::observed::Observed;
 use super::placement::{constraints, eligible, required_label};
 
 /// The label of a service that may start on any node, without the files that it had on another one.
 const ANYWHERE: &str = "skep.anywhere";
 
-/// A label that a deployment gives to a node, because a service wants it and no node has it.
+/// Labels that a node gets, and constraints that keep services there.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Pin {
+    /// The services that get the constraints. Empty if a deployment writes them, now or later.
+    pub services: Vec<String>,
+    /// The node with the files.
+    pub node: NodeName,
+    /// Its ID in the swarm.
+    pub node_id: String,
+    /// The volumes and folders.
+    pub volumes: Vec<String>,
+}
+
+impl Pin {
+    /// Gives the members the labels of these pins.
+    pub fn label_members(pins: &[Self], members: &mut [Member]) {
+        for pin in pins {
+            for member in members.iter_mut().filter(|member| member.id() == pin.node_id) {
+                for volume in &pin.volumes {
+                    member.set_label(&label_key(volume), &Place::Here.to_string());
+                }
+            }
+        }
+    }
+
+    /// Adds the constraints of those pins that are meant for this specification.
+    pub fn constrain(pins: &[Self], spec: &mut Spec) {
+        let own: Vec<_> = pins.iter().filter(|pin| pin.holds(spec.name())).collect();
+        let is_pinned = |volume: &String| own.iter().any(|pin| pin.volumes.contains(volume));
+        // In this order, the next deployment would write them.
+        let volumes: BTreeSet<_> = data_of(spec).filter(is_pinned).collect();
+        add(spec, &Vec::from_iter(volumes));
+    }
+
+    /// Whether it constrains this service.
+    pub fn holds(&self, service: &str) -> bool {
+        self.services.iter().any(|own| own == service)
+    }
+}
+
+/// How the plan of a deployment shows a pin of one volume, also in JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewLabel {
     /// The volume.
@@ -27,14 +66,22 @@ pub struct NewLabel {
     pub node_id: String,
 }
 
-/// The swarm as it will be with these labels.
-pub fn with_labels(swarm: &Observed, labels: &[NewLabel]) -> Observed {
-    let mut swarm = swarm.clone();
-    for NewLabel { volume, node_id, .. } in labels {
-        for node in swarm.nodes.iter_mut().filter(|node| Node(node).id() == node_id) {
-            Node::set_label(node, &label_key(volume), &Place::Here.to_string());
+impl NewLabel {
+    /// The pin that it shows.
+    pub fn pin(&self) -> Pin {
+        Pin {
+            services: Vec::new(),
+            node: self.node.as_str().into(),
+            node_id: self.node_id.clone(),
+            volumes: vec![self.volume.clone()],
         }
     }
+}
+
+/// The swarm as it will be with the labels of these pins.
+pub fn with_labels(swarm: &SwarmSnapshot, pins: &[Pin]) -> SwarmSnapshot {
+    let mut swarm = swarm.clone();
+    Pin::label_members(pins, &mut swarm.members);
     swarm
 }
 
@@ -45,86 +92,102 @@ pub fn constraint(volume: &str) -> String {
 
 fn volume_of(constraint: &str) -> Option<String> {
     let (label, value) = required_label(constraint)?;
-    labelled_volume(&label).filter(|_| Place::read(&value) == Some(Place::Here))
+    if Place::read(&value) == Some(Place::Here) { labelled_volume(&label) } else { None }
 }
 
-/// The volumes that a service follows.
-pub fn of(spec: &Value) -> BTreeSet<String> {
-    constraints(spec).iter().filter_map(|text| volume_of(text)).collect()
+/// The volumes that a service is pinned to.
+pub fn of(spec: &Spec) -> BTreeSet<String> {
+    spec.constraints().filter_map(volume_of).collect()
 }
 
-/// Lets a service follow these volumes. Returns whether that has changed it.
-pub fn add(spec: &mut Value, volumes: &[String]) -> bool {
+/// Pins a service to these volumes. Returns whether that has changed it.
+pub fn add(spec: &mut Spec, volumes: &[String]) -> bool {
     let known = of(spec);
     let new: Vec<_> =
-        volumes.iter().filter(|volume| !known.contains(*volume)).map(|one| constraint(one)).collect();
-    if !new.is_empty() {
-        let all = [constraints(spec), new.clone()].concat();
-        EditSpec(spec).set_constraints(all);
+        volumes.iter().filter(|volume| !known.contains(*volume)).map(|volume| constraint(volume)).collect();
+    if new.is_empty() {
+        return false;
     }
-    !new.is_empty()
+    spec.set_constraints([constraints(spec), new].concat());
+    true
 }
 
-/// The service as it would be if it did not follow these volumes.
-pub fn without(spec: &Value, volumes: &[String]) -> Value {
+/// The service as it would be if it were not pinned to these volumes.
+pub fn without(spec: &Spec, volumes: &[String]) -> Spec {
     let mut others = constraints(spec);
     others.retain(|text| volume_of(text).is_none_or(|volume| !volumes.contains(&volume)));
     let mut spec = spec.clone();
-    EditSpec(&mut spec).set_constraints(others);
+    spec.set_constraints(others);
     spec
 }
 
-/// The service as it would be if it followed no volume.
-pub fn untied(spec: Spec<'_>) -> Value {
-    without(spec.0, &Vec::from_iter(of(spec.0)))
+/// The service as it would be without any pin.
+pub fn unpinned(spec: &Spec) -> Spec {
+    without(spec, &Vec::from_iter(of(spec)))
 }
 
-/// What the label of a node says about a volume.
-pub fn place(node: &Value, volume: &str) -> Option<Place> {
-    Place::read(Node(node).labels().get(&label_key(volume))?)
+/// What the label of a member says about a volume.
+pub fn place(member: &Member, volume: &str) -> Option<Place> {
+    Place::read(member.labels().get(&label_key(volume))?)
+}
+
+/// The members that have a label for a volume, whatever it says.
+pub fn labelled<'m>(members: &'m [Member], volume: &str) -> Vec<&'m Member> {
+    members.iter().filter(|member| place(member, volume).is_some()).collect()
+}
+
+/// Whether any member has a label for a volume.
+pub fn is_labelled(members: &[Member], volume: &str) -> bool {
+    !labelled(members, volume).is_empty()
 }
 
 /// Whether a service has one task at most, which keeps running.
-pub fn is_single(spec: Spec<'_>) -> bool {
+pub fn is_single(spec: &Spec) -> bool {
     !spec.is_global() && !spec.is_job() && spec.replicas() <= Some(1)
 }
 
 /// Whether the user lets a service start without its files.
-pub fn runs_anywhere(spec: Spec<'_>) -> bool {
+pub fn runs_anywhere(spec: &Spec) -> bool {
     spec.labels().get(ANYWHERE).is_some_and(|value| value.eq_ignore_ascii_case("true"))
 }
 
-/// Lets a service follow its labelled volumes, even if its file does not say so. Otherwise the next deployment after a
-/// move could start it on a node without its data. A service for several nodes is left alone, unless it follows already.
-/// It does not follow `caches`.
-pub(super) fn follow(spec: &mut Value, running: Option<&Value>, nodes: &[Value], caches: &[String]) {
-    let followed = running.map(|running| of(Service(running).spec().0)).unwrap_or_default();
-    let is_labelled = |volume: &str| nodes.iter().any(|node| place(node, volume).is_some());
-    // The label is lost if its node is removed. The service must wait for a restore then.
-    let mut volumes: BTreeSet<_> = data_of(spec)
-        .filter(|volume| followed.contains(volume) || (is_single(Spec(spec)) && is_labelled(volume)))
-        .collect();
-    volumes.retain(|volume| !runs_anywhere(Spec(spec)) && !caches.contains(volume));
+/// Whether a service must stay with its files. Each task of a service for several nodes has files of its own.
+pub fn needs_its_files(spec: &Spec) -> bool {
+    is_single(spec) && !runs_anywhere(spec)
+}
+
+/// Pins a service to its labelled volumes, even if its file does not say so. Otherwise the next deployment after a move
+/// could start it on a node without its data. A service for several nodes only keeps the pins that it has. Nothing is
+/// pinned to `caches`.
+pub(super) fn follow(spec: &mut Spec, running: Option<&Service>, members: &[Member], caches: &[String]) {
+    if runs_anywhere(spec) {
+        return;
+    }
+    // The label is lost if its node is removed. The service keeps its pin, and waits for a restore.
+    let pinned = running.map(|running| of(running.spec())).unwrap_or_default();
+    let is_due =
+        |volume: &String| pinned.contains(volume) || (is_single(spec) && is_labelled(members, volume));
+    let volumes: BTreeSet<_> =
+        data_of(spec).filter(|volume| is_due(volume) && !caches.contains(volume)).collect();
     add(spec, &Vec::from_iter(volumes));
 }
 
 /// Why a service cannot run although each of its constraints can be met, if its volumes are the cause.
-pub(super) fn conflict(spec: Spec<'_>, nodes: &[Value]) -> Option<(String, String)> {
-    let volumes = Vec::from_iter(of(spec.0));
-    let wanted = Node(eligible(&untied(spec), nodes).first()?);
-    let volume = volumes.iter().find(|volume| place(wanted.0, volume).is_none())?;
-    let holder = Node(nodes.iter().find(|node| place(node, volume).is_some())?).name();
+pub(super) fn conflict(spec: &Spec, members: &[Member]) -> Option<(String, String)> {
+    let wanted = *eligible(&unpinned(spec), members).first()?;
+    let volume = of(spec).into_iter().find(|volume| place(wanted, volume).is_none())?;
+    let holder = labelled(members, &volume).first()?.name();
     let help = format!(
         "deploy it without constraints of your own, and run `skep volume move {} {}`; if its files do not matter, give it \
          the label `{ANYWHERE}: \"true\"` under `deploy`",
-        typed_word(volume),
+        typed_word(&volume),
         wanted.name()
     );
     Some((format!("{volume} is on {holder}, but its other constraints or its image need another node"), help))
 }
 
 /// How to get a node with this label. None if it is not the label of a volume.
-pub(super) fn help(label: &str, nodes: &[Value]) -> Option<String> {
+pub(super) fn help(label: &str, nodes: &[Member]) -> Option<String> {
     let volume = &labelled_volume(label)?;
     Some(match nodes.iter().find_map(|node| place(node, volume)?.unfinished(volume)) {
         Some(command) => format!("if `{command}` does not run now, run it again"),
@@ -137,6 +200,7 @@ pub(super) fn help(label: &str, nodes: &[Value]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use serde_json::json;
 
     use super::*;
@@ -151,9 +215,9 @@ mod tests {
     fn a_pin_is_known_in_each_spelling() {
         let mut pinned =
             spec(json!({}), &["NODE.LABELS.skep.volume.web_db==here", "node.labels.skep.volume.b != here"]);
-        assert_eq!(Vec::from_iter(of(&pinned)), ["web_db"]);
-        assert!(!add(&mut pinned, &["web_db".to_owned()]));
-        assert!(of(&without(&pinned, &["web_db".to_owned()])).is_empty());
+        assert_eq!(Vec::from_iter(of(Spec::of(&pinned))), ["web_db"]);
+        assert!(!add(Spec::of_mut(&mut pinned), &["web_db".to_owned()]));
+        assert!(of(&without(Spec::of(&pinned), &["web_db".to_owned()])).is_empty());
     }
 
     #[test]
@@ -169,8 +233,9 @@ mod tests {
             (replicas(3), Some(&running), &[], true),
         ] {
             let mut wanted = spec(mode, &[]);
-            follow(&mut wanted, running, nodes, &[]);
-            assert_eq!(!of(&wanted).is_empty(), follows, "{wanted}");
+            let running = running.cloned().map(Service::from);
+            follow(Spec::of_mut(&mut wanted), running.as_ref(), &skep_docker::read_all(nodes.to_vec()), &[]);
+            assert_eq!(!of(Spec::of(&wanted)).is_empty(), follows, "{wanted}");
         }
     }
 }

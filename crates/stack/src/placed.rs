@@ -1,6 +1,5 @@
 //! Binds of files that the inventory places on the nodes.
 
-use skep_docker::EditSpec;
 use skep_inventory::model::Placed;
 use skep_plan::plan::placed::on_nodes;
 
@@ -12,7 +11,8 @@ const LABEL: &str = "skep.files";
 /// Replaces paths on this computer by the paths that these files have on the nodes.
 pub fn bind_placed(stack: &mut Stack, files: &[Placed]) {
     for service in &mut stack.services {
-        let (mut spec, mut versions) = (EditSpec(&mut service.spec), Vec::new());
+        let spec = service.spec_mut();
+        let mut versions = Vec::new();
         spec.replace_bound_paths(|local| {
             let (path, version) = on_nodes(files, local.as_ref())?;
             versions.extend(version);

@@ -1,13 +1,12 @@
 //! Says why no node can run a service.
 
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::Node;
+use skep_docker::{Member, Spec};
 use skep_inventory::suggestion;
 use skep_plan::cluster::placement::{ATTRIBUTES, Constraint, value_of};
 
 pub(super) use skep_plan::cluster::placement::constraints;
-pub use skep_plan::cluster::placement::eligible;
+pub use skep_plan::cluster::placement::{eligible, may_run_on, may_start_on};
 
 /// The node label and the value that a constraint asks for. None for other constraints.
 pub fn required_label(constraint: &str) -> Option<(String, String)> {
@@ -16,16 +15,16 @@ pub fn required_label(constraint: &str) -> Option<(String, String)> {
 }
 
 /// The constraints that a manager refuses.
-pub(super) fn invalid_constraints(spec: skep_docker::Spec<'_>) -> impl Iterator<Item = String> {
-    constraints(spec.0).into_iter().filter(|text| Constraint::read(text).is_none())
+pub(super) fn invalid_constraints(spec: &Spec) -> impl Iterator<Item = String> {
+    constraints(spec).into_iter().filter(|text| Constraint::read(text).is_none())
 }
 
 /// Whether the service only lacks a node that may still come.
-pub(super) fn waits_for_a_node(spec: skep_docker::Spec<'_>, nodes: &[Value]) -> bool {
+pub(super) fn waits_for_a_node(spec: &Spec, nodes: &[Member]) -> bool {
     if super::pins::conflict(spec, nodes).is_some() {
         return false;
     }
-    let constraints: Vec<_> = constraints(spec.0).iter().filter_map(|text| Constraint::read(text)).collect();
+    let constraints: Vec<_> = constraints(spec).iter().filter_map(|text| Constraint::read(text)).collect();
     constraints.iter().all(Constraint::is_possible)
         && !nodes.iter().any(|node| constraints.iter().all(|one| one.is_met(node)))
 }
@@ -39,23 +38,22 @@ pub enum Unfit {
 }
 
 /// None if a node can run the service, or if there are no nodes.
-pub fn unfit(spec: skep_docker::Spec<'_>, nodes: &[Value]) -> Option<Unfit> {
+pub fn unfit(spec: &Spec, nodes: &[Member]) -> Option<Unfit> {
     let is_unmet =
         |text: &String| Constraint::read(text).is_some_and(|it| !nodes.iter().any(|node| it.is_met(node)));
-    let cause =
-        || constraints(spec.0).into_iter().find(is_unmet).map_or(Unfit::Combination, Unfit::Constraint);
-    (!nodes.is_empty() && eligible(spec.0, nodes).is_empty()).then(cause)
+    let cause = || constraints(spec).into_iter().find(is_unmet).map_or(Unfit::Combination, Unfit::Constraint);
+    (!nodes.is_empty() && eligible(spec, nodes).is_empty()).then(cause)
 }
 
 /// Why no node can run the service, and how to fix it. None if a node can.
-pub fn why_none(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
-    if let Unfit::Constraint(text) = unfit(skep_docker::Spec(spec), nodes)? {
+pub fn why_none(spec: &Spec, nodes: &[Member]) -> Option<(String, String)> {
+    if let Unfit::Constraint(text) = unfit(spec, nodes)? {
         return Some((
             format!("no node meets the constraint `{text}`"),
             help(&Constraint::read(&text)?, nodes),
         ));
     }
-    if let Some(conflict) = super::pins::conflict(skep_docker::Spec(spec), nodes) {
+    if let Some(conflict) = super::pins::conflict(spec, nodes) {
         return Some(conflict);
     }
     let all: Vec<_> =
@@ -64,9 +62,7 @@ pub fn why_none(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
         let fitting = |(one, text): &(Constraint, String)| {
             format!(
                 "`{text}` fits {}",
-                list(&Vec::from_iter(
-                    nodes.iter().filter(|node| one.is_met(node)).map(|node| Node(node).name())
-                ))
+                list(&Vec::from_iter(nodes.iter().filter(|node| one.is_met(node)).map(|node| node.name())))
             )
         };
         let each = all.iter().map(fitting).collect::<Vec<_>>().join("; ");
@@ -75,14 +71,14 @@ pub fn why_none(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
             "change or remove one of them".to_owned(),
         ));
     }
-    let mut has: Vec<_> = nodes.iter().map(|node| Node(node).platform().architecture()).collect();
+    let mut has: Vec<_> = nodes.iter().map(|node| node.platform().architecture()).collect();
     has.sort_unstable();
     has.dedup();
     let message = "no node meets all constraints and runs the image".to_owned();
     Some((message, format!("the nodes are {}; compare with `docker manifest inspect`", has.join(" and "))))
 }
 
-fn help(constraint: &Constraint, nodes: &[Value]) -> String {
+fn help(constraint: &Constraint, nodes: &[Member]) -> String {
     let Constraint { attribute, value, .. } = constraint;
     if let Some(help) =
         attribute.strip_prefix("node.labels.").and_then(|label| super::pins::help(label, nodes))
@@ -90,7 +86,7 @@ fn help(constraint: &Constraint, nodes: &[Value]) -> String {
         return help;
     }
     let mut known: Vec<String> = ATTRIBUTES.iter().map(ToString::to_string).collect();
-    for node in nodes.iter().map(Node) {
+    for node in nodes.iter() {
         known.extend(node.labels().pairs().map(|(key, _)| format!("node.labels.{key}")));
         known.extend(node.engine_labels().pairs().map(|(key, _)| format!("engine.labels.{key}")));
     }
@@ -126,11 +122,16 @@ fn help(constraint: &Constraint, nodes: &[Value]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use serde_json::json;
 
     use super::*;
 
-    fn nodes() -> Vec<Value> {
+    fn nodes() -> Vec<Member> {
+        skep_docker::read_all(raw_nodes())
+    }
+
+    fn raw_nodes() -> Vec<Value> {
         let node = |name: &str, role: &str, arch: &str, labels: Value| {
             json!({"ID": name, "Status": {"Addr": "172.16.51.7"}, "Spec": {"Role": role, "Labels": labels},
                    "Description": {"Hostname": name, "Platform": {"Architecture": arch, "OS": "linux"}}})
@@ -141,10 +142,10 @@ mod tests {
         ]
     }
 
-    fn spec(constraint: &str, arch: &str) -> Value {
+    fn spec(constraint: &str, arch: &str) -> Spec {
         let platforms =
             if arch.is_empty() { json!(null) } else { json!([{"Architecture": arch, "OS": "linux"}]) };
-        json!({"TaskTemplate": {"Placement": {"Constraints": [constraint], "Platforms": platforms}}})
+        json!({"TaskTemplate": {"Placement": {"Constraints": [constraint], "Platforms": platforms}}}).into()
     }
 
     #[test]
@@ -164,8 +165,10 @@ mod tests {
             ("node.role == manager", "arm64", &[]),
         ] {
             let nodes = nodes();
-            let found: Vec<_> =
-                eligible(&spec(constraint, arch), &nodes).iter().map(|node| node["ID"].clone()).collect();
+            let found: Vec<_> = eligible(&spec(constraint, arch), &nodes)
+                .iter()
+                .map(|node| node.json()["ID"].clone())
+                .collect();
             assert_eq!(found, names, "{constraint} {arch}");
         }
     }
@@ -185,7 +188,7 @@ mod tests {
         }
         assert_eq!(why_none(&spec("node.role == manager", ""), &nodes()), None);
         let apart = serde_json::json!({"TaskTemplate": {"Placement": {"Constraints": ["node.hostname == n1", "node.hostname == n2"]}}});
-        let (why, _) = why_none(&apart, &nodes()).expect("no node is both");
+        let (why, _) = why_none(Spec::of(&apart), &nodes()).expect("no node is both");
         assert!(why.ends_with("`node.hostname == n1` fits n1; `node.hostname == n2` fits n2"), "{why}");
     }
 }

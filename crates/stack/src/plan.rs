@@ -6,19 +6,18 @@ mod specification;
 use std::collections::BTreeMap;
 
 use skep_agent::resource::TextChange;
-use skep_docker::{EditSpec, Labels, Network, Port, Spec};
+use skep_docker::{Port, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
 
 use serde_json::Value;
 pub use shown::{Folder, NewFile, NewImage, ServiceAction, ServicePlan, StackPlan};
+pub use skep_docker::of_stack;
 use specification::specification;
 
 use super::compare::{Difference, compare_services};
 use super::convert::{Service, Stack};
-use super::health::{Condition, ServiceHealth};
-pub use super::observed::Observed;
+use super::health::{Assessment, Condition};
 
-use super::tasks::{is_job, name};
 use super::{check, features, pins, placement, slow_stop};
 
 /// What a registry reports about an image.
@@ -93,9 +92,9 @@ pub struct ServiceChange {
     /// Its name in the files.
     pub key: String,
     /// The new specification. Its configs and secrets have no IDs yet.
-    pub spec: Value,
+    pub spec: Spec,
     /// The service as the swarm has it, if it exists.
-    pub running: Option<Value>,
+    pub running: Option<skep_docker::Service>,
     /// Whether the change replaces tasks.
     pub restarts: bool,
     /// The services that have to give up ports for this one.
@@ -109,14 +108,12 @@ pub struct ServiceChange {
 impl ServiceChange {
     /// Its name in the swarm.
     pub fn name(&self) -> &str {
-        Spec(&self.spec).name()
+        self.spec.name()
     }
 
     /// Whether it publishes a port that another service has, in any mode.
-    pub fn needs_a_port_of(&self, other: &Value) -> bool {
-        Spec(&self.spec)
-            .ports()
-            .any(|port| Port { on_host: false, ..port }.conflicts_with(skep_docker::Service(other).spec()))
+    pub fn needs_a_port_of(&self, other: &skep_docker::Service) -> bool {
+        self.spec.ports().any(|port| Port { on_host: false, ..port }.conflicts_with(other.spec()))
     }
 }
 
@@ -128,15 +125,15 @@ pub struct Planned {
     /// Services to create and change. Each comes after the services that it depends on.
     pub work: Vec<ServiceChange>,
     /// Services to remove.
-    pub remove: Vec<Value>,
+    pub remove: Vec<skep_docker::Service>,
     /// Services to wait for, although they do not change.
-    pub unsettled: Vec<Value>,
+    pub unsettled: Vec<skep_docker::Service>,
 }
 
 /// Makes the plan.
 pub fn plan(
     stack: &Stack,
-    observed: &Observed,
+    observed: &SwarmSnapshot,
     images: &Images,
     versions: &Versions,
     options: &Options,
@@ -149,12 +146,12 @@ pub fn plan(
     for service in in_order(&stack.services).into_iter().filter(|service| options.includes(service)) {
         let running = observed.service(&service.name);
         let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
-        pins::follow(&mut spec, running, &observed.nodes, &options.caches);
+        pins::follow(&mut spec, running, &observed.members, &options.caches);
         slow_stop::label_long_grace(&mut spec);
         planned.shown.warnings.extend(features::fit(
             &mut spec,
-            running.map(|running| skep_docker::Service(running).spec().0),
-            &observed.nodes,
+            running.map(|running| running.spec()),
+            &observed.members,
         ));
         let (key, image) = (service.key.clone(), service.image.clone());
         planned.add(
@@ -171,7 +168,7 @@ pub fn plan(
 
 impl Planned {
     /// Compares a wanted service with the swarm, and adds what follows.
-    fn add(&mut self, mut work: ServiceChange, observed: &Observed) {
+    fn add(&mut self, mut work: ServiceChange, observed: &SwarmSnapshot) {
         let mut shown = ServicePlan {
             name: work.name().to_owned(),
             fate: ServiceAction::Created,
@@ -179,12 +176,9 @@ impl Planned {
             changes: Vec::new(),
         };
         if let Some(running) = &work.running {
-            let Difference { changes, restarts, replaces } = compare_services(
-                skep_docker::Service(running).spec().0,
-                &work.spec,
-                &network_names(observed),
-            );
-            let health = ServiceHealth::of(running, observed);
+            let Difference { changes, restarts, replaces } =
+                compare_services(running.spec(), &work.spec, &network_names(observed));
+            let health = Assessment::of(running, observed).health;
             if changes.is_empty() {
                 self.shown.services.push(ServicePlan { fate: ServiceAction::Unchanged, ..shown });
                 if !health.is_well() {
@@ -194,16 +188,13 @@ impl Planned {
                 return;
             }
             if !restarts {
-                EditSpec(&mut work.spec).keep_tasks(skep_docker::Service(running).spec());
+                work.spec.keep_tasks(running.spec());
             }
-            let allowed = placement::eligible(&work.spec, &observed.nodes);
-            let mut used = observed
-                .tasks_of(running)
-                .filter(|task| observed.runs(task))
-                .filter_map(|task| observed.node_of(task));
+            let allowed = placement::eligible(&work.spec, &observed.members);
+            let mut used = observed.runs_on(running).into_iter();
             // Each update runs a job again, and resumes an update that was stopped.
             work.restarts = restarts
-                || is_job(&work.spec)
+                || work.spec.is_job()
                 || health.condition == Condition::Stopped
                 || used.any(|node| !allowed.contains(&node));
             work.replace = replaces;
@@ -218,14 +209,17 @@ impl Planned {
 }
 
 /// Warns if a service gets the image from which it was rolled back. The swarm only remembers that in its old tasks.
-fn taken_back(work: &ServiceChange, observed: &Observed) -> Option<Finding> {
-    let (running, image) = (skep_docker::Service(work.running.as_ref()?), Spec(&work.spec).image());
-    let has_run =
-        observed.tasks_of(running.0).any(|task| skep_docker::Task(task).template().image() == image);
+fn taken_back(work: &ServiceChange, observed: &SwarmSnapshot) -> Option<Finding> {
+    let (running, image) = (work.running.as_ref()?, work.spec.image());
+    let has_run = observed.tasks_of(running).any(|task| task.template().image() == image);
     let is_back = running.rollback().is_some();
-    let message = format!("{}: it gets the image again from which it was rolled back", work.name());
+    let statement = "it gets the image again from which it was rolled back";
     (has_run && is_back && image.contains('@') && running.spec().image() != image).then(|| {
-        advice(message, "if that image is broken, write the tag or the digest of a good one into the file")
+        Finding::of_service(
+            work.name(),
+            statement,
+            "if that image is broken, write the tag or the digest of a good one into the file",
+        )
     })
 }
 
@@ -235,8 +229,8 @@ fn new_file((key, version): (&String, &Version)) -> Option<NewFile> {
 }
 
 /// The names of networks by their IDs.
-pub fn network_names(observed: &Observed) -> BTreeMap<String, String> {
-    observed.networks.iter().map(Network).map(|one| (one.id().to_owned(), one.name().to_owned())).collect()
+pub fn network_names(observed: &SwarmSnapshot) -> BTreeMap<String, String> {
+    observed.networks.iter().map(|one| (one.id().to_owned(), one.name().to_owned())).collect()
 }
 
 /// Sorts the services, so that each comes after those that it depends on. In a circle of dependencies, one is ignored.
@@ -266,13 +260,13 @@ fn in_order(services: &[Service]) -> Vec<&Service> {
 /// Adds the running services that the files do not name to the plan. Returns those to remove.
 fn services_not_in_files(
     stack: &Stack,
-    observed: &Observed,
+    observed: &SwarmSnapshot,
     options: &Options,
     shown: &mut StackPlan,
-) -> Vec<Value> {
+) -> Vec<skep_docker::Service> {
     let mut remove = Vec::new();
     for running in of_stack(&observed.services, &stack.name) {
-        let name = name(running);
+        let name = running.name();
         if stack.services.iter().any(|service| service.name == name) {
             continue;
         }
@@ -289,12 +283,6 @@ fn services_not_in_files(
         }
     }
     remove
-}
-
-/// The items of a list that belong to a stack.
-pub fn of_stack<'v>(list: &'v [Value], stack: &str) -> impl Iterator<Item = &'v Value> {
-    let stack = stack.to_owned();
-    list.iter().filter(move |one| Labels::of(one).stack() == Some(&stack))
 }
 
 #[cfg(test)]

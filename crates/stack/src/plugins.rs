@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_docker::{Node, Spec};
+use skep_docker::{Member, Spec};
 use skep_inventory::model::NodeName;
 
 use super::image::Image;
 
 use super::placement::eligible;
 use super::plan::ServiceChange;
-use super::tasks::{inventory_name, is_down};
 
 /// A plugin to install before a deploy.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -25,6 +24,11 @@ pub struct Plugin {
 }
 
 impl Plugin {
+    /// One whose rights nobody has asked for, and that no node gets yet.
+    pub fn without_rights(name: &str) -> Self {
+        Self { name: name.to_owned(), nodes: Vec::new(), rights: Value::Null }
+    }
+
     /// Whether engines can install it. Others are programs, which run beside the engine.
     pub fn is_managed(name: &str) -> bool {
         name.contains('/')
@@ -32,14 +36,14 @@ impl Plugin {
 }
 
 /// The volume plugins that changed services need, each with the nodes that may run them and do not have it.
-pub fn missing(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<String, BTreeSet<NodeName>> {
+pub fn missing(work: &[ServiceChange], nodes: &[Member]) -> BTreeMap<String, BTreeSet<NodeName>> {
     let mut missing: BTreeMap<String, BTreeSet<NodeName>> = BTreeMap::new();
     for work in work {
-        for driver in drivers(Spec(&work.spec)) {
+        for driver in drivers(&work.spec) {
             let without = eligible(&work.spec, nodes)
                 .into_iter()
-                .filter(|node| !is_down(node) && !is_among(driver, &Node(node).volume_plugins()));
-            let names = without.filter_map(inventory_name);
+                .filter(|node| !node.is_down() && !is_among(driver, &node.volume_plugins()));
+            let names = without.filter_map(Member::inventory_name);
             let names: BTreeSet<_> = names.map(NodeName::from).collect();
             if !names.is_empty() {
                 missing.entry(driver.to_owned()).or_default().extend(names);
@@ -49,7 +53,7 @@ pub fn missing(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<String, BTre
     missing
 }
 
-fn drivers(spec: Spec<'_>) -> impl Iterator<Item = &str> {
+fn drivers(spec: &Spec) -> impl Iterator<Item = &str> {
     spec.mounts().filter_map(|mount| mount.plugin()).filter(|name| !name.contains("{{"))
 }
 
@@ -90,12 +94,14 @@ mod tests {
             let mount = json!({"Type": "volume", "VolumeOptions": {"DriverConfig": {"Name": driver}}});
             vec![ServiceChange {
                 key: "web".into(),
-                spec: json!({"TaskTemplate": {"ContainerSpec": {"Mounts": [mount]}}}),
+                spec: json!({"TaskTemplate": {"ContainerSpec": {"Mounts": [mount]}}}).into(),
                 ..ServiceChange::default()
             }]
         };
         let without = |driver: &str| {
-            let missing = missing(&work(driver), &nodes).remove(driver).unwrap_or_default();
+            let missing = missing(&work(driver), &skep_docker::read_all(nodes.to_vec()))
+                .remove(driver)
+                .unwrap_or_default();
             missing.into_iter().map(|node| node.0).collect::<Vec<_>>()
         };
         assert_eq!(without("vieux/sshfs"), ["n1", "n3"]);

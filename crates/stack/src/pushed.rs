@@ -2,10 +2,9 @@
 
 use serde_json::{Value, json};
 use skep_agent::resource::file::sha256;
-use skep_docker::{Labels, request};
+use skep_docker::{Config, SwarmSnapshot, request};
 
 use super::image::Image;
-use super::observed::Observed;
 
 const NAME: &str = "skep.image.name";
 const DIGEST: &str = "skep.image.digest";
@@ -23,8 +22,8 @@ pub struct Pushed {
 }
 
 impl Pushed {
-    fn read(config: &Value) -> Option<Self> {
-        let label = |key: &str| Labels::of(config).get(key);
+    fn read(config: &Config) -> Option<Self> {
+        let label = |key: &str| config.labels().get(key);
         let platforms = serde_json::from_str(label(PLATFORMS)?).ok()?;
         Some(Self { name: label(NAME)?.to_owned(), digest: label(DIGEST)?.to_owned(), platforms })
     }
@@ -43,14 +42,14 @@ impl Pushed {
 }
 
 /// All such images.
-pub fn all(swarm: &Observed) -> Vec<Pushed> {
+pub fn all(swarm: &SwarmSnapshot) -> Vec<Pushed> {
     swarm.configs.iter().filter_map(Pushed::read).collect()
 }
 
 /// The config and the image for a name as users write it.
-pub fn find<'s>(swarm: &'s Observed, name: &str) -> Option<(&'s Value, Pushed)> {
+pub fn find<'s>(swarm: &'s SwarmSnapshot, name: &str) -> Option<(&'s Config, Pushed)> {
     let name = Image::read(name).familiar();
-    let config = swarm.configs.iter().find(|config| Labels::of(config).get(NAME) == Some(&name))?;
+    let config = swarm.configs.iter().find(|config| config.labels().get(NAME) == Some(&name))?;
     Some((config, Pushed::read(config)?))
 }
 
@@ -62,9 +61,9 @@ mod tests {
     fn a_stored_config_is_read_and_written_as_it_was() {
         let stored: Value =
             serde_json::from_str(include_str!("../../../tests/fixtures/downloads/pushed-v1.json")).unwrap();
-        let swarm = Observed {
-            configs: vec![json!({ "Spec": {} }), json!({ "Spec": stored })],
-            ..Observed::default()
+        let swarm = SwarmSnapshot {
+            configs: vec![json!({ "Spec": {} }).into(), json!({ "Spec": stored }).into()],
+            ..SwarmSnapshot::default()
         };
         let (_, pushed) = find(&swarm, "docker.io/my/app").unwrap();
         assert_eq!(pushed.config(), stored);

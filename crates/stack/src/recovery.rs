@@ -1,32 +1,32 @@
 //! Whether the services have recovered from a drain. The next node is only drained after that.
 
+use skep_docker::SwarmSnapshot;
 use std::collections::BTreeMap;
 
-use super::plan::Observed;
 use super::replicas::Replicas;
 
 /// How many replicas of each service run, by the ID of the service.
 pub type Running = BTreeMap<String, usize>;
 
 /// Counts them. Jobs are left out.
-pub fn running(observed: &Observed) -> Running {
-    let counts = services(observed).map(|replicas| (replicas.service.id().to_owned(), replicas.running()));
+pub fn running(swarm: &SwarmSnapshot) -> Running {
+    let counts = services(swarm).map(|replicas| (replicas.service.id().to_owned(), replicas.running()));
     counts.filter(|(_, running)| *running > 0).collect()
 }
 
 /// The services with fewer running replicas than `before`, and than the swarm is going to run. With `moved`, leaves
 /// out global services, and tasks that no other node can run.
-pub fn short<'o>(before: &Running, observed: &'o Observed, moved: bool) -> Vec<&'o str> {
+pub fn short<'o>(before: &Running, swarm: &'o SwarmSnapshot, moved: bool) -> Vec<&'o str> {
     let is_short = |replicas: &Replicas<'_>| {
         let before = before.get(replicas.service.id()).copied().unwrap_or_default();
         replicas.running() < before.min(replicas.coming(moved))
             && !(moved && replicas.service.spec().is_global())
     };
-    services(observed).filter(is_short).map(|replicas| replicas.service.id()).collect()
+    services(swarm).filter(is_short).map(|replicas| replicas.service.id()).collect()
 }
 
-fn services(observed: &Observed) -> impl Iterator<Item = Replicas<'_>> {
-    let all = observed.services.iter().map(|service| Replicas::of(skep_docker::Service(service), observed));
+fn services(swarm: &SwarmSnapshot) -> impl Iterator<Item = Replicas<'_>> {
+    let all = swarm.services.iter().map(|service| Replicas::of(service, swarm));
     all.filter(|replicas| !replicas.service.spec().is_job())
 }
 
@@ -41,16 +41,19 @@ mod tests {
         json!({ "ServiceID": service, "Slot": slot, "NodeID": node, "DesiredState": desired, "Status": status })
     }
 
-    fn swarm(tasks: &[Value]) -> Observed {
+    fn swarm(tasks: &[Value]) -> SwarmSnapshot {
         let replicated =
             |id, count| json!({ "ID": id, "Spec": { "Mode": { "Replicated": { "Replicas": count } } } });
         let agent = json!({ "ID": "agent", "Spec": { "Mode": { "Global": {} } } });
         let node = |(id, state)| json!({ "ID": id, "Spec": { "Availability": "active" }, "Status": { "State": state } });
-        Observed {
-            services: vec![agent, replicated("db", 1), replicated("web", 2)],
-            nodes: [("n1", "ready"), ("n2", "ready"), ("n3", "ready"), ("n4", "down")].map(node).into(),
-            tasks: tasks.to_vec(),
-            ..Observed::default()
+        SwarmSnapshot {
+            services: vec![agent.into(), replicated("db", 1).into(), replicated("web", 2).into()],
+            members: [("n1", "ready"), ("n2", "ready"), ("n3", "ready"), ("n4", "down")]
+                .map(node)
+                .map(Into::into)
+                .into(),
+            tasks: skep_docker::read_all(tasks.to_vec()),
+            ..SwarmSnapshot::default()
         }
     }
 

@@ -6,15 +6,13 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use skep_agent::server::old_images::OldImages;
-use skep_docker::{Config, ConfigKind, Network, Service, Spec, Task, VERSION_OF};
+use skep_docker::{Config, ConfigKind, Network, Service, Spec, SwarmSnapshot, Task, VERSION_OF};
 
 use super::convert::Stack;
 use super::image::without_digest;
-use super::plan::{Observed, Planned, Versions, of_stack};
+use super::plan::{Planned, Versions, of_stack};
 use super::replaced_images;
-use super::tasks::name;
 
 /// Something that a plan removes, and that is not a service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +41,7 @@ pub enum RemovalKind {
 }
 
 impl Removal {
-    fn of_file(kind: ConfigKind, file: Config<'_>) -> Self {
+    fn of_file(kind: ConfigKind, file: &Config) -> Self {
         let kind = match kind {
             ConfigKind::Config => RemovalKind::Config,
             ConfigKind::Secret => RemovalKind::Secret,
@@ -51,7 +49,7 @@ impl Removal {
         Self { kind, name: file.name().to_owned(), id: file.id().to_owned() }
     }
 
-    fn of_network(network: Network<'_>) -> Self {
+    fn of_network(network: &Network) -> Self {
         Self { kind: RemovalKind::Network, name: network.name().to_owned(), id: network.id().to_owned() }
     }
 
@@ -75,39 +73,44 @@ impl Removal {
 }
 
 /// All configs, secrets and networks with the label of a stack.
-pub fn whole_stack(stack: &str, swarm: &Observed) -> Vec<Removal> {
+pub fn whole_stack(stack: &str, swarm: &SwarmSnapshot) -> Vec<Removal> {
     let files = labelled_files(stack, swarm).map(|(kind, file)| Removal::of_file(kind, file));
     files.chain(networks(stack, swarm)).collect()
 }
 
 /// The networks of a stack, and those of its configs and secrets that skep has made.
-pub fn own_parts(stack: &str, swarm: &Observed) -> Vec<Removal> {
+pub fn own_parts(stack: &str, swarm: &SwarmSnapshot) -> Vec<Removal> {
     let files = own_files(stack, swarm).map(|(kind, file)| Removal::of_file(kind, file));
     files.chain(networks(stack, swarm)).collect()
 }
 
 /// The configs and secrets that skep has made for a stack, and that no service, rollback or task needs.
-pub fn unused_versions(stack: &str, swarm: &Observed) -> Vec<Removal> {
-    let tasks = swarm.tasks.iter().map(Task).filter(|task| !task.has_ended());
-    let specs = swarm.services.iter().map(Service).flat_map(|one| [Some(one.spec()), one.previous()]);
+pub fn unused_versions(stack: &str, swarm: &SwarmSnapshot) -> Vec<Removal> {
+    let tasks = swarm.tasks.iter().filter(|task| !task.has_ended());
+    let specs = swarm.services.iter().flat_map(|one| [Some(one.spec()), one.previous()]);
     let templates: Vec<_> = tasks.map(Task::template).chain(specs.flatten().map(Spec::template)).collect();
     // The specifications of a plan have names, but no IDs yet.
-    let is_used = |kind, file: Config<'_>| {
+    let is_used = |kind, file: &Config| {
         templates.iter().flat_map(|template| template.uses(kind)).any(|(name, _)| name == file.name())
     };
-    let unused = own_files(stack, swarm).filter(|(kind, file)| !is_used(*kind, *file));
+    let unused = own_files(stack, swarm).filter(|(kind, file)| !is_used(*kind, file));
     unused.map(|(kind, file)| Removal::of_file(kind, file)).collect()
 }
 
 /// The versions of configs and secrets that are left over once the services of a plan run.
-pub fn old_versions(stack: &Stack, versions: &Versions, planned: &Planned, swarm: &Observed) -> Vec<Removal> {
+pub fn old_versions(
+    stack: &Stack,
+    versions: &Versions,
+    planned: &Planned,
+    swarm: &SwarmSnapshot,
+) -> Vec<Removal> {
     let mut unused = unused_versions(&stack.name, &afterwards(planned, swarm));
     unused.retain(|version| !version.is_wanted_by(stack, versions));
     unused
 }
 
 /// The images that have versions left over once the services of a plan run.
-pub fn old_images(planned: &Planned, swarm: &Observed) -> Vec<Removal> {
+pub fn old_images(planned: &Planned, swarm: &SwarmSnapshot) -> Vec<Removal> {
     let updated: Vec<_> = planned.work.iter().map(|work| work.name()).collect();
     let old = replaced_images::find(&updated, swarm, &afterwards(planned, swarm));
     let is_replaced = |image: &&str| OldImages::digits(image).is_some_and(|it| old.replaced.contains(it));
@@ -117,35 +120,39 @@ pub fn old_images(planned: &Planned, swarm: &Observed) -> Vec<Removal> {
 }
 
 /// The swarm after a plan, without the tasks that the plan ends.
-fn afterwards(planned: &Planned, swarm: &Observed) -> Observed {
+fn afterwards(planned: &Planned, swarm: &SwarmSnapshot) -> SwarmSnapshot {
     let changed = planned.work.iter().flat_map(|work| &work.running);
-    let ended: Vec<&Value> = changed.chain(&planned.remove).collect();
+    let ended: Vec<&Service> = changed.chain(&planned.remove).collect();
     let mut after = swarm.clone();
-    after.tasks.retain(|task| !ended.iter().any(|service| Service(service).has(Task(task))));
-    after.services.retain(|service| !ended.iter().any(|other| name(other) == name(service)));
+    after.tasks.retain(|task| !ended.iter().any(|service| service.has(task)));
+    after.services.retain(|service| !ended.iter().any(|other| other.name() == service.name()));
     for work in &planned.work {
         let previous = if work.replace { None } else { work.running.as_ref() };
-        after.services.push(Service::with_specs(Spec(&work.spec), previous.map(|it| Service(it).spec())));
+        after.services.push(Service::with_specs(&work.spec, previous.map(|it| it.spec())));
     }
     after
 }
 
-fn networks(stack: &str, swarm: &Observed) -> impl Iterator<Item = Removal> {
-    of_stack(&swarm.networks, stack).map(|network| Removal::of_network(Network(network)))
+fn networks(stack: &str, swarm: &SwarmSnapshot) -> impl Iterator<Item = Removal> {
+    of_stack(&swarm.networks, stack).map(Removal::of_network)
 }
 
-fn labelled_files<'s>(stack: &str, swarm: &'s Observed) -> impl Iterator<Item = (ConfigKind, Config<'s>)> {
-    let configs = of_stack(&swarm.configs, stack).map(|file| (ConfigKind::Config, Config(file)));
-    let secrets = of_stack(&swarm.secrets, stack).map(|file| (ConfigKind::Secret, Config(file)));
+fn labelled_files<'s>(
+    stack: &str,
+    swarm: &'s SwarmSnapshot,
+) -> impl Iterator<Item = (ConfigKind, &'s Config)> {
+    let configs = of_stack(&swarm.configs, stack).map(|file| (ConfigKind::Config, file));
+    let secrets = of_stack(&swarm.secrets, stack).map(|file| (ConfigKind::Secret, file));
     configs.chain(secrets)
 }
 
-fn own_files<'s>(stack: &str, swarm: &'s Observed) -> impl Iterator<Item = (ConfigKind, Config<'s>)> {
+fn own_files<'s>(stack: &str, swarm: &'s SwarmSnapshot) -> impl Iterator<Item = (ConfigKind, &'s Config)> {
     labelled_files(stack, swarm).filter(|(_, file)| file.labels().get(VERSION_OF).is_some())
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use serde_json::json;
     use skep_docker::NAMESPACE;
 
@@ -167,18 +174,24 @@ mod tests {
         json!({"Name": "web_app", "TaskTemplate": {"ContainerSpec": container}})
     }
 
-    fn swarm() -> Observed {
-        Observed {
-            services: vec![json!({"ID": "app", "Spec": spec(2), "PreviousSpec": spec(1)})],
-            secrets: vec![own("v1"), own("v2"), own("spare"), own("outside"), foreign("by-hand")],
-            networks: vec![json!({"Id": "id-net", "Name": "net", "Labels": {NAMESPACE: "web"}})],
-            ..Observed::default()
+    fn swarm() -> SwarmSnapshot {
+        SwarmSnapshot {
+            services: vec![json!({"ID": "app", "Spec": spec(2), "PreviousSpec": spec(1)}).into()],
+            secrets: vec![
+                own("v1").into(),
+                own("v2").into(),
+                own("spare").into(),
+                own("outside").into(),
+                foreign("by-hand").into(),
+            ],
+            networks: vec![json!({"Id": "id-net", "Name": "net", "Labels": {NAMESPACE: "web"}}).into()],
+            ..SwarmSnapshot::default()
         }
     }
 
-    fn update(swarm: &Observed) -> Planned {
+    fn update(swarm: &SwarmSnapshot) -> Planned {
         let running = swarm.services.first().cloned();
-        let work = ServiceChange { spec: spec(3), running, ..ServiceChange::default() };
+        let work = ServiceChange { spec: spec(3).into(), running, ..ServiceChange::default() };
         Planned { work: vec![work], ..Planned::default() }
     }
 
@@ -207,7 +220,7 @@ mod tests {
     fn an_image_is_named_if_an_update_leaves_a_version_over() {
         let mut swarm = swarm();
         assert_eq!(names(old_images(&update(&swarm), &swarm)), ["app:1"]);
-        swarm.services[0]["PreviousSpec"] = spec(2);
+        swarm.services[0].edit(|json| json["PreviousSpec"] = spec(2));
         assert_eq!(old_images(&update(&swarm), &swarm), []);
     }
 }

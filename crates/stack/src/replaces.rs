@@ -3,14 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use skep_base::words::typed_word;
-use skep_docker::{Node, Service, Spec, Task};
+use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 
 use crate::placement::eligible;
-use crate::plan::{Observed, advice};
+use crate::plan::advice;
 
 /// Its value is such as `blog-db-1=unless-stopped,blog-db-2=on-failure:3`.
 pub const LABEL: &str = "skep.replaces";
@@ -25,7 +24,7 @@ pub struct Replaced<'a> {
 }
 
 /// The containers that a service replaces.
-pub fn of(spec: Spec<'_>) -> impl Iterator<Item = Replaced<'_>> {
+pub fn of(spec: &Spec) -> impl Iterator<Item = Replaced<'_>> {
     let items = spec.labels().get(LABEL).unwrap_or_default().split(',');
     let pairs = items.map(|item| item.split_once('=').unwrap_or((item, "no")));
     pairs
@@ -34,17 +33,17 @@ pub fn of(spec: Spec<'_>) -> impl Iterator<Item = Replaced<'_>> {
 }
 
 /// Whether both name one container. It is the same one if they are bound to the same node.
-pub fn overlap(one: Spec<'_>, other: Spec<'_>) -> bool {
+pub fn overlap(one: &Spec, other: &Spec) -> bool {
     of(one).any(|own| of(other).any(|it| it.name == own.name))
 }
 
 /// The services of the swarm that have replaced the same containers, under any name.
-pub fn in_the_swarm<'s>(spec: Spec<'s>, swarm: &'s Observed) -> impl Iterator<Item = &'s Value> {
+pub fn in_the_swarm<'s>(spec: &'s Spec, swarm: &'s SwarmSnapshot) -> impl Iterator<Item = &'s Service> {
     swarm.services.iter().filter(move |service| {
-        let other = Service(service).spec();
-        let is_shared = |node| eligible(other.0, &swarm.nodes).contains(&node);
+        let other = service.spec();
+        let is_shared = |node| eligible(other, &swarm.members).contains(&node);
         other.name() == spec.name()
-            || (overlap(spec, other) && eligible(spec.0, &swarm.nodes).into_iter().any(is_shared))
+            || (overlap(spec, other) && eligible(spec, &swarm.members).into_iter().any(is_shared))
     })
 }
 
@@ -54,17 +53,16 @@ pub fn label<'a>(containers: impl Iterator<Item = Replaced<'a>>) -> String {
 }
 
 /// Each service that has replaced containers, with the nodes that have a task of it.
-pub fn in_place(swarm: &Observed) -> impl Iterator<Item = (Spec<'_>, BTreeSet<NodeName>)> {
-    let replacing = swarm.services.iter().filter(|service| of(Service(service).spec()).next().is_some());
+pub fn in_place(swarm: &SwarmSnapshot) -> impl Iterator<Item = (&Spec, BTreeSet<NodeName>)> {
+    let replacing = swarm.services.iter().filter(|service| of(service.spec()).next().is_some());
     replacing.map(|service| {
-        let tasks = swarm.tasks_of(service).filter(|task| Task(task).should_run());
-        let nodes = tasks.filter_map(|task| swarm.node_of(task)).map(|node| Node(node).name().into());
-        (Service(service).spec(), nodes.collect())
+        let nodes = swarm.occupied_by(service).into_iter().map(|member| member.name().into());
+        (service.spec(), nodes.collect())
     })
 }
 
 /// The old containers of a service that somebody has started again. `running` has the names of those on its node.
-pub fn rivals<'n>(spec: Spec<'_>, node: &NodeName, running: impl Iterator<Item = &'n str>) -> Vec<Finding> {
+pub fn rivals<'n>(spec: &Spec, node: &NodeName, running: impl Iterator<Item = &'n str>) -> Vec<Finding> {
     let stack = typed_word(spec.labels().stack().unwrap_or("STACK"));
     let finding = |name| {
         advice(

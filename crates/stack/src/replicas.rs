@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use skep_docker::{Node, Service, Task, UpdateState};
+use skep_docker::{Member, Service, SwarmSnapshot, Task, TaskState, UpdateState};
 
-use super::placement::eligible;
-use super::plan::Observed;
+use super::placement::may_start_on;
 
 /// Tasks that fail sooner than this after their start count as one series.
 const SHORT_LIFE: SignedDuration = SignedDuration::from_secs(120);
@@ -39,26 +38,25 @@ pub(super) enum Replica {
 
 /// The one judge of whether a service runs. Deploys, drains, moves of volumes and the status all ask here.
 pub(super) struct Replicas<'a> {
-    pub(super) service: Service<'a>,
-    pub(super) observed: &'a Observed,
+    pub(super) service: &'a Service,
+    pub(super) swarm: &'a SwarmSnapshot,
     /// All tasks, the oldest first.
-    pub(super) tasks: Vec<Task<'a>>,
+    pub(super) tasks: Vec<&'a Task>,
     /// Those that count, by slot or node.
-    pub(super) slots: BTreeMap<String, Vec<Task<'a>>>,
+    pub(super) slots: BTreeMap<String, Vec<&'a Task>>,
     pub(super) wanted: usize,
 }
 
 impl<'a> Replicas<'a> {
-    pub(super) fn of(service: Service<'a>, observed: &'a Observed) -> Self {
-        let mut tasks: Vec<_> = observed.tasks_of(service.0).map(Task).collect();
+    pub(super) fn of(service: &'a Service, swarm: &'a SwarmSnapshot) -> Self {
+        let mut tasks: Vec<_> = swarm.tasks_of(service).collect();
         tasks.sort_by_cached_key(|task| task.created());
         let spec = service.spec();
-        let nodes = eligible(spec.0, &observed.nodes).into_iter().map(Node);
-        let nodes: Vec<_> = nodes.filter(|node| node.takes_tasks()).collect();
-        let mut slots: BTreeMap<String, Vec<Task<'_>>> = BTreeMap::new();
-        for &task in tasks.iter().filter(|task| service.is_newest_run(**task)) {
+        let nodes = may_start_on(spec, &swarm.members);
+        let mut slots: BTreeMap<String, Vec<&Task>> = BTreeMap::new();
+        for &task in tasks.iter().filter(|task| service.is_newest_run(task)) {
             let slot = match spec.is_global() {
-                true => nodes.iter().find(|node| task.is_on(**node)).map(|node| node.id().to_owned()),
+                true => nodes.iter().find(|node| task.is_on(node)).map(|node| node.id().to_owned()),
                 false => Some(task.slot().unwrap_or_default().to_string()),
             };
             if let Some(slot) = slot {
@@ -71,18 +69,18 @@ impl<'a> Replicas<'a> {
             true => nodes.len(),
             false => spec.tasks_in_all().unwrap_or(1) as usize,
         };
-        Self { service, observed, tasks, slots, wanted }
+        Self { service, swarm, tasks, slots, wanted }
     }
 
     /// Whether a task was made after the last update began.
-    pub(super) fn is_of_update(&self, task: Task<'_>) -> bool {
+    pub(super) fn is_of_update(&self, task: &Task) -> bool {
         self.service.update_began().is_none_or(|began| task.created() >= began)
     }
 
     /// Whether a task has the newest specification.
-    pub(super) fn is_current(&self, task: Task<'_>) -> bool {
+    pub(super) fn is_current(&self, task: &Task) -> bool {
         let spec = self.service.spec();
-        if let Some(current) = &self.observed.current {
+        if let Some(current) = &self.swarm.current {
             return current.contains(task.id());
         }
         // A task does not show its ports.
@@ -93,7 +91,7 @@ impl<'a> Replicas<'a> {
     }
 
     /// The state of each replica that has the newest specification, the worst first.
-    pub(super) fn states(&self) -> Vec<(Replica, Task<'a>)> {
+    pub(super) fn states(&self) -> Vec<(Replica, &'a Task)> {
         let mut states: Vec<_> = self.slots.values().filter_map(|tasks| self.replica(tasks)).collect();
         // A swarm keeps the history of replicas that are no longer wanted.
         if states.iter().filter(|(state, _)| *state != Replica::GivenUp).count() >= self.wanted {
@@ -110,7 +108,7 @@ impl<'a> Replicas<'a> {
 
     /// How many replicas run or have finished, with any specification.
     pub(super) fn running(&self) -> usize {
-        self.count(|tasks| self.is_up_to_date(tasks) || tasks.iter().any(|task| self.is_old(*task)))
+        self.count(|tasks| self.is_up_to_date(tasks) || tasks.iter().any(|task| self.is_old(task)))
     }
 
     /// How many replicas have a task that the swarm is going to run. With `placed`, it must have found a node.
@@ -118,72 +116,77 @@ impl<'a> Replicas<'a> {
         self.count(|tasks| tasks.iter().any(|task| task.should_run() && !(placed && task.is_unplaced())))
     }
 
-    fn count(&self, counts: impl Fn(&[Task<'a>]) -> bool) -> usize {
+    fn count(&self, counts: impl Fn(&[&'a Task]) -> bool) -> usize {
         self.slots.values().filter(|tasks| counts(tasks)).count().min(self.wanted)
     }
 
-    fn is_up_to_date(&self, tasks: &[Task<'a>]) -> bool {
+    fn is_up_to_date(&self, tasks: &[&'a Task]) -> bool {
         self.replica(tasks).is_some_and(|(state, _)| state >= Replica::Runs)
     }
 
-    fn replica(&self, tasks: &[Task<'a>]) -> Option<(Replica, Task<'a>)> {
-        let Some(at) = tasks.iter().rposition(|task| task.should_run() && self.is_current(*task)) else {
-            let last = tasks.last().copied().filter(|last| last.has_ended() && self.is_current(*last))?;
+    fn replica(&self, tasks: &[&'a Task]) -> Option<(Replica, &'a Task)> {
+        let Some(at) = tasks.iter().rposition(|task| task.should_run() && self.is_current(task)) else {
+            let last = tasks.last().copied().filter(|last| last.has_ended() && self.is_current(last))?;
             // For a moment, a failed task has no successor. One that is rejected has none until its restart's delay is over.
-            let goes_on = ["ready", "running"].contains(&last.desired_state())
+            let goes_on = matches!(last.desired_state(), TaskState::Ready | TaskState::Running)
                 && self.has_failed(last)
                 && self.crashes(tasks);
             return if goes_on { Some((Replica::Crashes, last)) } else { self.ended(last) };
         };
         let (task, before) = (tasks[at], tasks[..at].last().copied());
-        let has_just_stopped =
-            |old: Task<'_>| old.state() == "shutdown" && self.age(old).is_some_and(|age| age < NEXT_TRY);
-        let says = |words| task.error().is_some_and(|error| error.contains(words));
+        let has_just_stopped = |old: &Task| {
+            old.state() == TaskState::Shutdown && self.age(old).is_some_and(|age| age < NEXT_TRY)
+        };
+        let says = |words| task.error_has(words);
         let awaits_room = || {
             (says(NO_PORT) && before.is_some_and(has_just_stopped))
-                || (NO_ROOM.into_iter().any(says) && self.observed.has_stopping_tasks())
+                || (NO_ROOM.into_iter().any(says) && self.swarm.has_stopping_tasks())
         };
-        let before = before.filter(|before| self.is_current(*before));
-        Some(match () {
-            () if task.is_unplaced() && !awaits_room() => (Replica::Unplaced, task),
-            () if self.lacks_network(task).is_some() => (Replica::Unplaced, task),
-            () if self.crashes(&tasks[..=at]) => (Replica::Crashes, before?),
-            () if self.observed.runs(task.0) => (Replica::Runs, task),
-            () if self.is_periodic() && before.is_some_and(|before| self.has_succeeded(before)) => {
-                (Replica::Finished, task)
-            }
-            () => (Replica::Starts, before.filter(|before| self.has_failed(*before)).unwrap_or(task)),
-        })
+        let before = before.filter(|before| self.is_current(before));
+        if (task.is_unplaced() && !awaits_room()) || self.lacks_network(task).is_some() {
+            return Some((Replica::Unplaced, task));
+        }
+        if self.crashes(&tasks[..=at]) {
+            return Some((Replica::Crashes, before?));
+        }
+        if self.swarm.runs(task) {
+            return Some((Replica::Runs, task));
+        }
+        if self.is_periodic() && before.is_some_and(|before| self.has_succeeded(before)) {
+            return Some((Replica::Finished, task));
+        }
+        Some((Replica::Starts, before.filter(|before| self.has_failed(before)).unwrap_or(task)))
     }
 
-    fn ended(&self, last: Task<'a>) -> Option<(Replica, Task<'a>)> {
+    fn ended(&self, last: &'a Task) -> Option<(Replica, &'a Task)> {
         let is_limited = self.service.spec().template().has_limited_restarts()
-            || (self.may_end() && last.state() == "complete");
+            || (self.may_end() && last.state() == TaskState::Complete);
         match self.has_succeeded(last) {
             true => Some((Replica::Finished, last)),
-            false => (is_limited && last.desired_state() == "shutdown").then_some((Replica::GivenUp, last)),
+            false => (is_limited && last.desired_state() == TaskState::Shutdown)
+                .then_some((Replica::GivenUp, last)),
         }
     }
 
     /// Whether the two tasks before the last one failed, and the last one has not yet run for longer than they did.
-    fn crashes(&self, tasks: &[Task<'_>]) -> bool {
+    fn crashes(&self, tasks: &[&Task]) -> bool {
         let &[.., first, second, last] = tasks else { return false };
-        let life = |task: Task<'_>, next: Task<'_>| next.created().duration_since(task.created());
+        let life = |task: &Task, next: &Task| next.created().duration_since(task.created());
         let longest = life(first, second).max(life(second, last));
         // An engine reports 255 for the containers that a reboot has ended, and 143 for those that it has stopped with itself.
-        let is_unhealthy = second.error().is_some_and(|error| error.contains("unhealthy"));
+        let is_unhealthy = second.error_has("unhealthy");
         let was_stopped = matches!(second.exit_code(), Some(255 | 143)) && !is_unhealthy;
-        let is_suspect = !was_stopped && second.state() != "rejected";
+        let is_suspect = !was_stopped && second.state() != TaskState::Rejected;
         let is_unproven = is_suspect
             && longest < SHORT_LIFE
             && self.age(last).is_some_and(|age| age < longest.unsigned_abs());
         [first, second].into_iter().all(|task| self.has_failed(task) && self.is_current(task))
-            && (last.state() != "running" || is_unproven)
+            && (last.state() != TaskState::Running || is_unproven)
     }
 
     /// How long a task has had its state. None if the clocks differ too much to know.
-    pub(super) fn age(&self, task: Task<'_>) -> Option<Duration> {
-        self.observed.at.duration_since(task.since()).try_into().ok()
+    pub(super) fn age(&self, task: &Task) -> Option<Duration> {
+        self.swarm.at.duration_since(task.since()).try_into().ok()
     }
 
     fn is_periodic(&self) -> bool {
@@ -195,45 +198,45 @@ impl<'a> Replicas<'a> {
         self.service.spec().is_job() || !self.service.spec().template().restarts_after_success()
     }
 
-    fn has_succeeded(&self, task: Task<'_>) -> bool {
+    fn has_succeeded(&self, task: &Task) -> bool {
         let is_meant = self.service.spec().is_job()
             || (!task.template().has_health_check() && (self.may_end() || self.is_periodic()));
-        task.state() == "complete" && is_meant
+        task.state() == TaskState::Complete && is_meant
     }
 
-    pub(super) fn has_failed(&self, task: Task<'_>) -> bool {
-        ["failed", "rejected", "complete"].contains(&task.state())
+    pub(super) fn has_failed(&self, task: &Task) -> bool {
+        matches!(task.state(), TaskState::Failed | TaskState::Rejected | TaskState::Complete)
             && !self.has_succeeded(task)
             && !task.is_evicted()
             && !task.failed_in_clean_up()
     }
 
     /// Why a task gets no addresses. None unless one of its networks has none.
-    pub(super) fn lacks_network(&self, task: Task<'_>) -> Option<String> {
-        task.is_unallocated().then(|| super::networks::unallocated_of(self.service.spec(), self.observed))?
+    pub(super) fn lacks_network(&self, task: &Task) -> Option<String> {
+        task.is_unallocated().then(|| super::networks::unallocated_of(self.service.spec(), self.swarm))?
     }
 
     /// How many tasks of an earlier specification run.
     pub(super) fn old(&self) -> usize {
-        self.slots.values().flatten().filter(|task| self.is_old(**task)).count()
+        self.slots.values().flatten().filter(|task| self.is_old(task)).count()
     }
 
-    fn is_old(&self, task: Task<'_>) -> bool {
-        self.observed.runs(task.0) && !self.is_current(task)
+    fn is_old(&self, task: &Task) -> bool {
+        self.swarm.runs(task) && !self.is_current(task)
     }
 
     /// The nodes whose loss explains why tasks are missing. It does not explain a program that ends by itself.
     pub(super) fn nodes_to_blame(&self) -> Vec<&'a str> {
-        let crashes =
-            |(state, task): &(Replica, Task<'_>)| *state <= Replica::Crashes && task.state() != "rejected";
+        let crashes = |(state, task): &(Replica, &Task)| {
+            *state <= Replica::Crashes && task.state() != TaskState::Rejected
+        };
         if self.states().first().is_some_and(crashes) { Vec::new() } else { self.lost_nodes(|_| true) }
     }
 
     /// The nodes that went down with some of the tasks.
-    pub(super) fn lost_nodes(&self, counts: impl Fn(Task<'_>) -> bool) -> Vec<&'a str> {
-        let tasks = self.tasks.iter().filter(|task| !task.has_ended() && counts(**task));
-        let nodes =
-            tasks.filter_map(|task| self.observed.node_of(task.0)).map(Node).filter(|node| node.is_down());
-        nodes.map(Node::name).collect::<BTreeSet<_>>().into_iter().collect()
+    pub(super) fn lost_nodes(&self, counts: impl Fn(&Task) -> bool) -> Vec<&'a str> {
+        let tasks = self.tasks.iter().filter(|task| !task.has_ended() && counts(task));
+        let nodes = tasks.filter_map(|task| self.swarm.member_of(task)).filter(|node| node.is_down());
+        nodes.map(Member::name).collect::<BTreeSet<_>>().into_iter().collect()
     }
 }

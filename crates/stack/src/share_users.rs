@@ -5,16 +5,15 @@
 
 use std::path::Path;
 
-use serde_json::Value;
 use skep_agent::resource::exports::options::{Effective, effective, is_on};
-use skep_docker::{Service, Spec};
+use skep_docker::{Member, Spec};
 use skep_inventory::model::Share;
 use skep_plan::cluster::Finding;
 use skep_plan::rules::nfs::export::anonymous;
 
-use super::local_files::{may_run_on, written_paths};
-use super::plan::{ServiceChange, advice};
-use super::tasks::inventory_name;
+use super::local_files::written_paths;
+use super::placement::may_run_on;
+use super::plan::ServiceChange;
 
 /// A share to which a service writes as two users.
 #[derive(Debug)]
@@ -28,33 +27,32 @@ pub struct TwoUsers<'s> {
 }
 
 /// The shares to which a service may write as two users.
-pub fn two_users<'s>(spec: &Value, nodes: &[Value], shares: &'s [Share]) -> Vec<TwoUsers<'s>> {
+pub fn two_users<'s>(spec: &Spec, nodes: &[Member], shares: &'s [Share]) -> Vec<TwoUsers<'s>> {
     let nodes = may_run_on(spec, nodes);
     let is_on_both_sides = |share: &&Share| {
         let Some(mount) = share.mount.as_ref().filter(|_| share.elsewhere.is_none()) else { return false };
-        let names = || nodes.iter().filter_map(|node| inventory_name(node));
+        let names = || nodes.iter().filter_map(|node| node.inventory_name());
         written_paths(spec).any(|path| Path::new(path).starts_with(&mount.at))
             && names().any(|name| name == share.server.0)
             && names().any(|name| mount.on.iter().any(|client| client.0 == name))
     };
-    shares.iter().filter(is_on_both_sides).filter_map(|share| judge(Spec(spec), share)).collect()
+    shares.iter().filter(is_on_both_sides).filter_map(|share| judge(spec, share)).collect()
 }
 
 /// Warnings for a deploy. It does not repeat what is true of the running service already.
-pub fn warnings(work: &[ServiceChange], nodes: &[Value], shares: &[Share]) -> Vec<Finding> {
+pub fn warnings(work: &[ServiceChange], nodes: &[Member], shares: &[Share]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for work in work {
-        let running =
-            work.running.iter().flat_map(|service| two_users(Service(service).spec().0, nodes, shares));
+        let running = work.running.iter().flat_map(|service| two_users(service.spec(), nodes, shares));
         let known: Vec<_> = running.map(|found| &found.share.name).collect();
         let found = two_users(&work.spec, nodes, shares).into_iter();
         let new = found.filter(|found| !known.contains(&&found.share.name));
-        warnings.extend(new.map(|found| advice(format!("{}: {}", work.name(), found.message), found.help)));
+        warnings.extend(new.map(|found| Finding::of_service(work.name(), found.message, found.help)));
     }
     warnings
 }
 
-fn judge<'s>(spec: Spec<'_>, share: &'s Share) -> Option<TwoUsers<'s>> {
+fn judge<'s>(spec: &Spec, share: &'s Share) -> Option<TwoUsers<'s>> {
     let options = effective(&share.options);
     if !is_on(&options, "rw") || !may_be_squashed(spec, &options) {
         return None;
@@ -75,7 +73,7 @@ fn judge<'s>(spec: Spec<'_>, share: &'s Share) -> Option<TwoUsers<'s>> {
 }
 
 /// Whether the server may map the user of a service to another one. The user of an image is not known; it is mostly root.
-fn may_be_squashed(spec: Spec<'_>, options: &Effective) -> bool {
+fn may_be_squashed(spec: &Spec, options: &Effective) -> bool {
     let user = spec.template().user().split(':').next().unwrap_or_default();
     let uid = if ["", "root"].contains(&user) { Some(0) } else { user.parse().ok() };
     let is_mapped = is_on(options, "all_squash") || (is_on(options, "root_squash") && uid == Some(0));
@@ -84,6 +82,7 @@ fn may_be_squashed(spec: Spec<'_>, options: &Effective) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use serde_json::json;
     use skep_inventory::{Surroundings, read};
     use skep_plan::cluster::NODE_LABEL;
@@ -104,14 +103,16 @@ mod tests {
         read(path, &text, &Surroundings::of(path)).expect("valid").inventory.shares
     }
 
-    fn nodes() -> Vec<Value> {
-        ["n1", "n2", "n3"].map(|name| json!({"ID": name, "Spec": {"Labels": {NODE_LABEL: name}}})).into()
+    fn nodes() -> Vec<Member> {
+        ["n1", "n2", "n3"]
+            .map(|name| json!({"ID": name, "Spec": {"Labels": {NODE_LABEL: name}}}).into())
+            .into()
     }
 
-    fn spec(user: &str, mount: Value, constraints: &[&str]) -> Value {
+    fn spec(user: &str, mount: Value, constraints: &[&str]) -> Spec {
         let container = json!({"User": user, "Mounts": [mount]});
         let template = json!({"ContainerSpec": container, "Placement": {"Constraints": constraints}});
-        json!({"Name": "s_web", "TaskTemplate": template})
+        json!({"Name": "s_web", "TaskTemplate": template}).into()
     }
 
     fn bind(path: &str) -> Value {
@@ -150,8 +151,8 @@ mod tests {
     #[test]
     fn a_deploy_warns_once_and_names_a_user_that_works() {
         let root = spec("", bind("/mnt/x"), &[]);
-        let deploy = |options: &str, running: Option<&Value>| {
-            let running = running.map(|spec| json!({"Spec": spec}));
+        let deploy = |options: &str, running: Option<&Spec>| {
+            let running = running.map(|spec| skep_docker::Service::with_specs(spec, None));
             let work = [ServiceChange { spec: root.clone(), running, ..ServiceChange::default() }];
             warnings(&work, &nodes(), &shares(options))
         };

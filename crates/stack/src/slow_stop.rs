@@ -3,10 +3,9 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
 use skep_agent::devices::{GRACE_LABEL, USUAL_WAIT};
-use skep_docker::{EditSpec, Spec};
-use skep_plan::cluster::local_files::{written_folders, written_volumes};
+use skep_docker::Spec;
+use skep_plan::cluster::local_files::written_data;
 
 use super::writers::ALLOWED;
 
@@ -14,8 +13,8 @@ use super::writers::ALLOWED;
 const SWARM_WAITS: Duration = Duration::from_secs(60);
 
 /// The grace period of a service, if only the wrapper around runc keeps its tasks apart.
-pub fn risky_grace(spec: Spec<'_>) -> Option<Duration> {
-    let has_files = written_volumes(spec.0).next().is_some() || written_folders(spec.0).next().is_some();
+pub fn risky_grace(spec: &Spec) -> Option<Duration> {
+    let has_files = written_data(spec).next().is_some();
     // The scheduler gives such a port to no other task until this one has ended.
     let holds_a_port = spec.ports().any(|port| port.on_host && port.is_fixed());
     let may_overlap = spec.labels().get(ALLOWED) == Some("true") || spec.updates_start_first();
@@ -26,9 +25,9 @@ pub fn risky_grace(spec: Spec<'_>) -> Option<Duration> {
 }
 
 /// Lets the wrapper know a grace period that is longer than its usual wait. The engine does not note it in the container.
-pub(super) fn label_long_grace(spec: &mut Value) {
-    if let Some(grace) = risky_grace(Spec(spec)).filter(|grace| *grace > USUAL_WAIT) {
-        EditSpec(spec).set_container_label(GRACE_LABEL, &grace.as_secs().to_string());
+pub(super) fn label_long_grace(spec: &mut Spec) {
+    if let Some(grace) = risky_grace(spec).filter(|grace| *grace > USUAL_WAIT) {
+        spec.set_container_label(GRACE_LABEL, &grace.as_secs().to_string());
     }
 }
 
@@ -37,6 +36,7 @@ mod tests {
     use super::*;
     use crate::convert::convert;
     use crate::load::Project;
+    use serde_json::Value;
 
     fn spec(keys: &str) -> Value {
         let text = format!("services: {{db: {{image: 'localhost/db:1', {keys}}}}}");
@@ -54,7 +54,7 @@ mod tests {
                 false,
             ),
         ] {
-            assert_eq!(risky_grace(Spec(&spec(keys))).is_some(), is_risky, "{keys}");
+            assert_eq!(risky_grace(Spec::of(&spec(keys))).is_some(), is_risky, "{keys}");
         }
     }
 
@@ -62,7 +62,7 @@ mod tests {
     fn a_label_would_restart_the_task_so_only_a_very_long_grace_period_gets_one() {
         for (grace, is_labelled) in [("5m", false), ("10m", true)] {
             let mut spec = spec(&format!("stop_grace_period: {grace}, volumes: ['/srv/db:/db']"));
-            label_long_grace(&mut spec);
+            label_long_grace(Spec::of_mut(&mut spec));
             assert_eq!(spec.to_string().contains(r#""skep.grace":"600""#), is_labelled);
             assert_eq!(spec.to_string().contains(GRACE_LABEL), is_labelled);
         }

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-use skep_docker::{Mount, MountKind, Node, Service, Spec, Task};
+use skep_docker::{Member, Service, Spec, Task};
+use skep_plan::cluster::local_files::may_have_local_data;
 
-use super::placement::eligible;
-use super::tasks::{should_run, takes_tasks};
+use super::placement::may_start_on;
 
 /// Numbers of tasks by node ID.
 pub type Counts<'a> = BTreeMap<&'a str, usize>;
@@ -15,7 +14,7 @@ pub type Counts<'a> = BTreeMap<&'a str, usize>;
 #[derive(Debug)]
 pub struct Uneven<'a> {
     /// The service.
-    pub service: &'a Value,
+    pub service: &'a Service,
     /// Where its tasks run.
     pub now: Counts<'a>,
     /// Whether its tasks may have data on their nodes. They must stay there.
@@ -23,23 +22,22 @@ pub struct Uneven<'a> {
 }
 
 /// Follows the scheduler: a new task goes to the node with the fewest tasks of its service, then with the fewest of all.
-pub fn uneven<'a>(services: &[&'a Value], tasks: &'a [Value], nodes: &'a [Value]) -> Vec<Uneven<'a>> {
+pub fn uneven<'a>(services: &[&'a Service], tasks: &'a [Task], nodes: &'a [Member]) -> Vec<Uneven<'a>> {
     let mut load = Counts::new();
     let mut places: BTreeMap<&str, Counts<'_>> = BTreeMap::new();
-    for task in tasks.iter().filter(|task| should_run(task)) {
-        let (service, Some(node)) = (Task(task).service_id(), Task(task).node_id()) else { continue };
+    for task in tasks.iter().filter(|task| task.should_run()) {
+        let (service, Some(node)) = (task.service_id(), task.node_id()) else { continue };
         *load.entry(node).or_default() += 1;
         *places.entry(service).or_default().entry(node).or_default() += 1;
     }
-    let one = |service: &&'a Value| {
-        let spec = Service(service).spec();
-        let now = places.remove(Service(service).id()).filter(|_| is_free(spec))?;
-        let open = eligible(spec.0, nodes).into_iter().filter(|node| takes_tasks(node));
-        let ids = open.map(|node| Node(node).id());
+    let one = |service: &&'a Service| {
+        let spec = service.spec();
+        let now = places.remove(service.id()).filter(|_| is_free(spec))?;
+        let ids = may_start_on(spec, nodes).into_iter().map(Member::id);
         let mut own: Counts<'_> = ids.map(|id| (id, now.get(id).copied().unwrap_or_default())).collect();
         let mut after = load.clone();
         let moves = std::iter::from_fn(|| move_one(&mut own, &mut after)).count();
-        let has_local_data = spec.mounts().any(is_local_data);
+        let has_local_data = may_have_local_data(spec);
         if !has_local_data {
             load = after;
         }
@@ -63,41 +61,33 @@ fn move_one<'a>(own: &mut Counts<'a>, load: &mut Counts<'a>) -> Option<()> {
 }
 
 /// Whether the scheduler places a service by numbers alone.
-fn is_free(spec: Spec<'_>) -> bool {
+fn is_free(spec: &Spec) -> bool {
     spec.is_replicated() && !spec.has_preferences()
-}
-
-fn is_local_data(mount: Mount<'_>) -> bool {
-    match mount.kind() {
-        MountKind::Tmpfs => false,
-        MountKind::Bind => mount.is_writable(),
-        _ => !matches!(mount.options().file_system(), Some("nfs" | "nfs4" | "cifs" | "tmpfs")),
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use serde_json::json;
 
     use super::*;
 
-    /// The uneven services. Each word of `places` is a service, and each digit the node of a task. Yaml 4 is drained.
+    /// The uneven services. Each word of `places` is a service, and each digit the node of a task. Node 4 is drained.
     fn found(places: &str, mounts: &Value) -> Vec<(String, bool)> {
         let node = |id, availability| json!({"ID": id, "Spec": {"Availability": availability}, "Status": {"State": "ready"}});
-        let nodes = [node("1", "active"), node("2", "active"), node("3", "active"), node("4", "drain")];
+        let nodes = [node("1", "active"), node("2", "active"), node("3", "active"), node("4", "drain")]
+            .map(Member::from);
         let spec = json!({"Mode": {"Replicated": {}}, "TaskTemplate": {"ContainerSpec": {"Mounts": mounts}}});
         let (mut services, mut tasks) = (Vec::new(), Vec::new());
         for (id, on) in ('a'..).zip(places.split(' ')) {
-            services.push(json!({"ID": id, "Spec": spec}));
+            services.push(json!({"ID": id, "Spec": spec}).into());
             tasks.extend(
-                on.chars().map(|node| json!({"ServiceID": id, "NodeID": node, "DesiredState": "running"})),
+                on.chars()
+                    .map(|node| json!({"ServiceID": id, "NodeID": node, "DesiredState": "running"}).into()),
             );
         }
         let uneven = uneven(&services.iter().collect::<Vec<_>>(), &tasks, &nodes);
-        uneven
-            .iter()
-            .map(|one| (one.service["ID"].as_str().unwrap().to_owned(), one.has_local_data))
-            .collect()
+        uneven.iter().map(|one| (one.service.id().to_owned(), one.has_local_data)).collect()
     }
 
     #[test]

@@ -1,70 +1,21 @@
-//! Reads tasks, services and nodes as a manager reports them.
+//! The words for tasks: their names, and why they do not run.
 
-use serde_json::Value;
 use skep_base::fetch::{Asker, Cause};
-use skep_docker::{Node, Spec, Task};
-
-pub use skep_docker::{duration, name, text, time};
-
-/// The name of a node in the inventory.
-pub fn inventory_name(node: &Value) -> Option<&str> {
-    Node(node).inventory_name()
-}
-
-/// The same, or else its host name.
-pub fn node_name(node: &Value) -> &str {
-    Node(node).name()
-}
-
-/// Whether the managers have given a node up. After an election, nodes are `unknown` for a moment and keep running.
-pub fn is_down(node: &Value) -> bool {
-    Node(node).is_down()
-}
-
-/// Whether a node gets new tasks.
-pub fn takes_tasks(node: &Value) -> bool {
-    Node(node).takes_tasks()
-}
-
-/// Whether a specification is that of a job.
-pub fn is_job(spec: &Value) -> bool {
-    Spec(spec).is_job()
-}
-
-/// Whether a specification asks for one task on each node.
-pub fn is_global(spec: &Value) -> bool {
-    Spec(spec).is_global()
-}
-
-/// The state of a task, such as `running`.
-pub fn state(task: &Value) -> &str {
-    Task(task).state()
-}
-
-/// Whether a task will never run again.
-pub fn has_ended(task: &Value) -> bool {
-    Task(task).has_ended()
-}
-
-/// Whether the swarm wants a task to run, now or after a delay.
-pub fn should_run(task: &Value) -> bool {
-    Task(task).should_run()
-}
+use skep_docker::{Task, TaskState};
 
 /// The name of a task for people: `web_app.2`.
-pub fn task_name(service: &str, task: &Value) -> String {
-    Task(task).slot().map_or_else(|| service.to_owned(), |slot| format!("{service}.{slot}"))
+pub fn task_name(service: &str, task: &Task) -> String {
+    task.slot().map_or_else(|| service.to_owned(), |slot| format!("{service}.{slot}"))
 }
 
 /// Why a task does not run. Passwords are hidden, because an engine may repeat the options of a mount.
-pub fn cause(task: &Value) -> String {
-    let task = Task(task);
+pub fn cause(task: &Task) -> String {
     match (task.error().unwrap_or_default(), task.exit_code()) {
         // An engine stops an unhealthy container, and reports no error if it then ends properly.
-        ("", Some(0)) if task.template().has_health_check() && task.state() == "complete" => {
+        ("", Some(0)) if task.template().has_health_check() && task.state() == TaskState::Complete => {
             "its health check failed, or its program ended by itself".to_owned()
         }
-        ("", Some(0)) if task.state() == "complete" => {
+        ("", Some(0)) if task.state() == TaskState::Complete => {
             "its program ended without an error, or a health check of its image failed".to_owned()
         }
         ("", Some(code)) => format!("its container ended with exit code {code}"),
@@ -143,7 +94,7 @@ mod tests {
             ("unknown filesystem type 'nfs4'", "the node's kernel"),
             ("task: non-zero exit (137): dockerexec: unhealthy container", "its health check failed"),
         ] {
-            let cause = super::cause(&serde_json::json!({"Status": {"Err": error}}));
+            let cause = super::cause(&serde_json::json!({"Status": {"Err": error}}).into());
             assert!(cause.contains(part), "{cause}");
         }
     }

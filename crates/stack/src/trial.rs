@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use serde_json::Value;
 use skep_base::words::shell_word;
 use skep_docker::{Mount, Spec, VolumeOptions};
 use skep_inventory::nfs_options::{address, is_ip};
@@ -36,7 +35,7 @@ pub enum VolumeTrouble {
 }
 
 /// The NFS volumes of a service. Leaves out those with templates, which are different on each node.
-pub fn volumes(spec: &Value) -> BTreeSet<Volume> {
+pub fn volumes(spec: &Spec) -> BTreeSet<Volume> {
     let volume = |mount: Mount<'_>| {
         let volume = Volume {
             name: mount.source()?.to_owned(),
@@ -49,7 +48,7 @@ pub fn volumes(spec: &Value) -> BTreeSet<Volume> {
             ![&volume.name, &volume.options, &volume.device].iter().any(|text| text.contains("{{"));
         (is_local && is_fixed && ["nfs", "nfs4"].contains(&volume.kind.as_str())).then_some(volume)
     };
-    Spec(spec).mounts().filter_map(volume).collect()
+    spec.mounts().filter_map(volume).collect()
 }
 
 /// A script that tries volumes at the same time, and prints a line for each: its number, the exit code of mount(8), the
@@ -91,7 +90,7 @@ pub fn faults(volumes: &BTreeSet<Volume>, printed: &str) -> BTreeSet<(Volume, Vo
         let Some(volume) = number.parse().ok().and_then(|number| volumes.iter().nth(number)) else {
             continue;
         };
-        if serde_json::from_str(was).is_ok_and(|was| !is_same(volume, &was)) {
+        if serde_json::from_str(was).is_ok_and(|was| !is_same(volume, VolumeOptions(&was))) {
             faults.insert((volume.clone(), VolumeTrouble::Other));
         }
         match code {
@@ -113,8 +112,7 @@ pub fn faults(volumes: &BTreeSet<Volume>, printed: &str) -> BTreeSet<(Volume, Vo
 }
 
 /// Whether an existing volume has these options. Their order has no meaning.
-pub fn is_same(volume: &Volume, was: &Value) -> bool {
-    let was = VolumeOptions(was);
+pub fn is_same(volume: &Volume, was: VolumeOptions<'_>) -> bool {
     let sorted = |options: &str| {
         let mut options: Vec<_> = options.split(',').map(str::to_owned).collect();
         options.sort_unstable();
@@ -134,6 +132,7 @@ fn reason(said: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use serde_json::json;
 
     use super::*;
@@ -148,7 +147,7 @@ mod tests {
     #[test]
     fn answers_are_read() {
         let options = json!({"type": "nfs", "o": "addr=10.0.0.1,rw", "device": ":/x"});
-        let volumes = volumes(&spec("a", &options));
+        let volumes = volumes(Spec::of(&spec("a", &options)));
         let only = volumes.first().unwrap().clone();
         let fault = |line: &str| {
             let faults = faults(&volumes, line);
@@ -177,7 +176,7 @@ mod tests {
 
     #[test]
     fn only_fixed_nfs_volumes_are_tried() {
-        let of = |options: Value| volumes(&spec("a", &options)).len();
+        let of = |options: Value| volumes(Spec::of(&spec("a", &options))).len();
         assert_eq!(of(json!({"type": "nfs", "o": "addr=x", "device": ":/{{.Node.ID}}"})), 0);
         assert_eq!(of(json!({"type": "tmpfs", "device": "tmpfs"})), 0);
         assert_eq!(of(json!({"type": "nfs4", "o": "addr=10.0.0.1", "device": ":/x"})), 1);

@@ -1,11 +1,9 @@
 //! What a watcher needs to know about a service beside its health: what has happened to it lately.
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
-use skep_docker::{Rollback, Service, Task, UpdateState};
+use skep_docker::{Rollback, Service, SwarmSnapshot, Task, UpdateState};
 
-use super::health::ServiceHealth;
-use super::plan::Observed;
+use super::health::Assessment;
 use super::replicas::Replicas;
 use super::tasks::cause;
 
@@ -19,7 +17,7 @@ const ROLLBACK_DELAY: SignedDuration = SignedDuration::from_mins(1);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Troubles {
     /// How it is.
-    pub health: ServiceHealth,
+    pub assessment: Assessment,
     /// How many tasks of an earlier specification run.
     pub old: usize,
     /// The nodes that went down with some of its tasks.
@@ -36,11 +34,11 @@ pub struct Troubles {
 
 impl Troubles {
     /// Those of one service.
-    pub fn of(service: &Value, observed: &Observed) -> Self {
-        let (replicas, service) = (Replicas::of(Service(service), observed), Service(service));
+    pub fn of(service: &Service, swarm: &SwarmSnapshot) -> Self {
+        let replicas = Replicas::of(service, swarm);
         let newest = replicas.tasks.last().map(|task| task.created()).unwrap_or_default();
         Self {
-            health: replicas.health(),
+            assessment: replicas.assess(),
             old: replicas.old(),
             lost_nodes: replicas.nodes_to_blame().into_iter().map(str::to_owned).collect(),
             failures: replicas.slots.values().filter_map(|tasks| failures(&replicas, tasks)).max(),
@@ -62,20 +60,19 @@ fn cause_of_rollback(replicas: &Replicas<'_>) -> Option<String> {
         Rollback::Possible | Rollback::Underway | Rollback::Paused => return None,
     };
     let began = service.update_began().unwrap_or_default();
-    let mut given_up = replicas.tasks.iter().copied().rev().filter(|task| !replicas.is_current(*task));
-    let is_cause =
-        |task: &Task<'_>| replicas.has_failed(*task) && began.duration_since(task.since()) <= delay;
+    let mut given_up = replicas.tasks.iter().copied().rev().filter(|task| !replicas.is_current(task));
+    let is_cause = |task: &&Task| replicas.has_failed(task) && began.duration_since(task.since()) <= delay;
     // The swarm also goes back if a new task is stopped, as when its node is silent for a moment.
-    let was_stopped = |task: Task<'_>| service.update_began().is_some_and(|began| task.created() >= began);
+    let was_stopped = |task: &Task| service.update_began().is_some_and(|began| task.created() >= began);
     match given_up.clone().find(is_cause) {
-        Some(task) => Some(cause(task.0)),
+        Some(task) => Some(cause(task)),
         None => given_up.any(was_stopped).then(|| "a new task ended early".to_owned()),
     }
 }
 
-fn failures(replicas: &Replicas<'_>, tasks: &[Task<'_>]) -> Option<(usize, String)> {
-    let is_recent = |task: Task<'_>| replicas.observed.at.duration_since(task.since()) < LATELY;
-    let counts = |task: Task<'_>| replicas.has_failed(task) && replicas.is_current(task) && is_recent(task);
-    let failed: Vec<_> = tasks.iter().filter(|task| counts(**task)).collect();
-    Some((failed.len(), cause(failed.last()?.0)))
+fn failures(replicas: &Replicas<'_>, tasks: &[&Task]) -> Option<(usize, String)> {
+    let is_recent = |task: &Task| replicas.swarm.at.duration_since(task.since()) < LATELY;
+    let counts = |task: &Task| replicas.has_failed(task) && replicas.is_current(task) && is_recent(task);
+    let failed: Vec<_> = tasks.iter().filter(|task| counts(task)).collect();
+    Some((failed.len(), cause(failed.last()?)))
 }

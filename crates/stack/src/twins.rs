@@ -4,16 +4,15 @@ use std::collections::BTreeSet;
 
 use skep_agent::backup::folders::folder_name;
 use skep_base::words::{list, typed_word};
-use skep_docker::{Service, Spec};
+use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
 
 use crate::image::Image;
-use crate::image_needs::nodes_of;
-use crate::plan::Observed;
+
 use crate::writers::ALLOWED;
 
 /// The volumes and folders that a service writes to. Those on a server count too: two writers destroy a database there as well.
-pub fn written(spec: Spec<'_>) -> BTreeSet<String> {
+pub fn written(spec: &Spec) -> BTreeSet<String> {
     let mounts = spec.mounts().filter(|mount| mount.is_writable());
     mounts
         .filter_map(|mount| mount.path_of_node().map_or(mount.source().map(str::to_owned), folder_name))
@@ -21,13 +20,13 @@ pub fn written(spec: Spec<'_>) -> BTreeSet<String> {
 }
 
 /// The image of a specification, in any version.
-pub fn program(spec: Spec<'_>) -> String {
+pub fn program(spec: &Spec) -> String {
     Image::read(spec.image()).repository()
 }
 
 /// Whether both run one program on exactly the same files. Two instances that share a library have other files too.
-pub fn are_alike(one: Spec<'_>, other: Spec<'_>) -> bool {
-    let counts = |spec: Spec<'_>| !spec.is_off() && spec.labels().get(ALLOWED) != Some("true");
+pub fn are_alike(one: &Spec, other: &Spec) -> bool {
+    let counts = |spec: &Spec| !spec.is_off() && spec.labels().get(ALLOWED) != Some("true");
     let files = written(one);
     counts(one)
         && counts(other)
@@ -37,8 +36,8 @@ pub fn are_alike(one: Spec<'_>, other: Spec<'_>) -> bool {
 }
 
 /// Whether they are alike, and have the same key in two stacks.
-pub fn are_twins<'s>(one: Spec<'s>, other: Spec<'s>) -> bool {
-    let key = |spec: Spec<'s>| spec.name().strip_prefix(spec.labels().stack()?);
+pub fn are_twins<'s>(one: &'s Spec, other: &'s Spec) -> bool {
+    let key = |spec: &'s Spec| spec.name().strip_prefix(spec.labels().stack()?);
     one.name() != other.name() && key(one).is_some() && key(one) == key(other) && are_alike(one, other)
 }
 
@@ -48,12 +47,14 @@ pub fn if_both_should_run() -> String {
 }
 
 /// The warning for a service whose older twin runs on the same node.
-pub fn running(service: Service<'_>, swarm: &Observed) -> Option<Finding> {
-    let twins = swarm.services.iter().map(Service).filter(|other| are_twins(service.spec(), other.spec()));
+pub fn running(service: &Service, swarm: &SwarmSnapshot) -> Option<Finding> {
+    let twins = swarm.services.iter().filter(|other| are_twins(service.spec(), other.spec()));
     let mut older =
         twins.filter(|other| (other.created(), other.name()) < (service.created(), service.name()));
+    let own = swarm.runs_on(service);
     let (twin, node) = older.find_map(|other| {
-        Some((other, (&nodes_of(service, swarm) & &nodes_of(other, swarm)).pop_first()?))
+        let shared = swarm.runs_on(other).into_iter().filter(|member| own.contains(member));
+        Some((other, shared.map(Member::name).min()?))
     })?;
     let files = list(&Vec::from_iter(written(service.spec())));
     let message = format!(

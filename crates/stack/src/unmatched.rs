@@ -15,7 +15,7 @@ pub fn rules(file: &File, stacks: &[Stack]) -> Vec<Diagnostic> {
     let services =
         || stacks.iter().flat_map(|stack| stack.services.iter().map(|service| (&stack.name, service)));
     let names: Vec<_> = services().map(|(stack, service)| format!("{stack}/{}", service.key)).collect();
-    let volumes: Vec<_> = services().flat_map(|(_, service)| local_volumes(&service.spec)).collect();
+    let volumes: Vec<_> = services().flat_map(|(_, service)| local_volumes(service.spec())).collect();
     let patterns = file.serve.iter().flat_map(|serve| serve.images.iter()).map(|(pattern, _)| pattern);
     let patterns = patterns
         .filter(|pattern| !services().any(|(stack, service)| names_service(pattern, stack, &service.key)))
@@ -25,7 +25,7 @@ pub fn rules(file: &File, stacks: &[Stack]) -> Vec<Diagnostic> {
         let fits = |volume: &&str| {
             volume.split_once("{{").map_or(*volume == name, |(start, _)| name.starts_with(start))
         };
-        let mut folders = services().flat_map(|(_, service)| written_folders(&service.spec));
+        let mut folders = services().flat_map(|(_, service)| written_folders(service.spec()));
         name.starts_with(SHARE)
             || folders.any(|folder| Path::new(&folder).starts_with(name))
             || volumes.iter().any(fits)

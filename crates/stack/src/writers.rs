@@ -7,8 +7,8 @@ use skep_base::words::list;
 use skep_docker::Spec;
 use skep_inventory::Diagnostic;
 use skep_inventory::model::Share;
-use skep_plan::cluster::Finding;
 use skep_plan::cluster::local_files::{is_of_the_host, written_paths, written_volumes};
+use skep_plan::cluster::{Finding, Severity};
 
 use super::convert::Stack;
 use super::load::Project;
@@ -34,8 +34,8 @@ pub struct Writers<'s> {
 
 impl<'s> Writers<'s> {
     /// None if one task writes at a time. Shares are there for several writers, so they do not count.
-    pub fn of(spec: Spec<'s>, shares: &[Share]) -> Option<Self> {
-        let paths = written_paths(spec.0)
+    pub fn of(spec: &'s Spec, shares: &[Share]) -> Option<Self> {
+        let paths = written_paths(spec)
             .filter(|path| !is_of_the_host(path.as_ref()) && !is_on_share(path.as_ref(), shares));
         let overlap = overlap(spec).filter(|_| spec.labels().get(ALLOWED) != Some("true"))?;
         // The new task of an update has the slot of the old one.
@@ -44,7 +44,7 @@ impl<'s> Writers<'s> {
                 || name.contains(".Task.Name")
                 || (name.contains(".Task.Slot") && !spec.may_start_first())
         };
-        let files = written_volumes(spec.0).chain(paths).filter(|name| !is_its_own(name));
+        let files = written_volumes(spec).chain(paths).filter(|name| !is_its_own(name));
         let files: Vec<_> = files.map(str::to_owned).collect();
         (!files.is_empty()).then(|| Self { service: spec.name(), overlap, files })
     }
@@ -81,12 +81,12 @@ impl<'s> Writers<'s> {
 
     /// The warning of a deploy.
     pub fn planned(&self) -> Finding {
-        Finding::warning(format!("{}: {}", self.service, self.message())).remedy(self.help())
+        self.refused().counted_as(Severity::Warning)
     }
 
     /// The error of a deployment whose warnings nobody reads.
     pub fn refused(&self) -> Finding {
-        Finding::new(&[], format!("{}: {}", self.service, self.message()), self.help())
+        Finding::of_service(self.service, self.message(), self.help())
     }
 
     /// The warning about a service of the swarm. Its command restarts no task.
@@ -115,10 +115,8 @@ impl<'s> Writers<'s> {
 
 /// The warnings of `skep stack check`.
 pub fn diagnostics(project: &Project, stack: &Stack, shares: &[Share]) -> Vec<Diagnostic> {
-    let found = stack
-        .services
-        .iter()
-        .filter_map(|service| Some((service, Writers::of(Spec(&service.spec), shares)?)));
+    let found =
+        stack.services.iter().filter_map(|service| Some((service, Writers::of(service.spec(), shares)?)));
     let warnings = found.map(|(service, writers)| {
         let keys = match writers.overlap {
             Overlap::Replicas => "deploy.replicas",
@@ -135,7 +133,7 @@ fn is_on_share(path: &Path, shares: &[Share]) -> bool {
     shares.iter().filter_map(|share| share.mount.as_ref()).any(|mount| path.starts_with(&mount.at))
 }
 
-fn overlap(spec: Spec<'_>) -> Option<Overlap> {
+fn overlap(spec: &Spec) -> Option<Overlap> {
     let is_alone =
         spec.tasks_per_node() == Some(1) || spec.ports().any(|port| port.on_host && port.is_fixed());
     match spec.tasks_at_once() {
@@ -181,7 +179,7 @@ mod tests {
                  volumes: {{data: , slot: {{name: 'db-{{{{.Task.Slot}}}}'}}}}"
             );
             let (stack, _) = convert(&Project::of_text(&text, Default::default()), "t");
-            let found = Writers::of(Spec(&stack.services[0].spec), &shares);
+            let found = Writers::of(Spec::of(&stack.services[0].spec), &shares);
             assert_eq!(found.map(|found| found.overlap), expected, "{text}");
         }
     }

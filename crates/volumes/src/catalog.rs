@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
 use skep_agent::backup::folders::{folder_name, is_folder, rule_for};
 use skep_agent::backup::lost::Held;
 use skep_agent::backup::volume::Volume;
@@ -10,19 +9,16 @@ use skep_agent::backup::{Entry, Presence, Snapshot, State};
 use skep_agent::facts::hardware::{DataDisk, DiskState};
 use skep_agent::host::Fault;
 use skep_base::words::list;
-use skep_docker::{Node, Service, Spec, Task};
+use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::backup::VolumeRule;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_inventory::suggestion;
 use skep_plan::cluster::volume_labels::Place;
-use skep_plan::cluster::{Finding, Host, View, kept_labels};
+use skep_plan::cluster::{ClusterView, Finding, Host, kept_labels};
 use skep_plan::plan::layout::Layout;
 use skep_stack::local_files::data_of;
 use skep_stack::pins;
-use skep_stack::plan::Observed;
-use skep_stack::tasks::{inventory_name, is_down, node_name};
 
-use super::Whereabouts;
 use super::copies::{Measures, is_unique};
 
 /// Why a command does not work that needs the backups, and what helps.
@@ -47,7 +43,7 @@ pub struct Catalog {
     /// Whether the inventory has no `backup`.
     pub is_unwanted: bool,
     /// The swarm. Empty if no manager has answered.
-    pub swarm: Observed,
+    pub swarm: SwarmSnapshot,
     /// The time, in seconds since 1970.
     pub now: u64,
     /// The rules under `backup.volumes`.
@@ -95,7 +91,7 @@ pub struct MissingDisk {
 
 impl Catalog {
     /// What the facts of the hosts say, without a further question. `target` counts from 0.
-    pub fn of_view(view: &View<'_>, target: usize, now: u64) -> Self {
+    pub fn of_view(view: &ClusterView<'_>, target: usize, now: u64) -> Self {
         let mut catalog =
             Self { now, left: kept_labels::volumes(view), ..Self::of_inventory(view.inventory) };
         for (node, Host { facts, .. }) in view.hosts {
@@ -186,11 +182,11 @@ impl Catalog {
     pub(super) fn dumps_of<'s>(
         &self,
         volume: &str,
-        specs: impl Iterator<Item = &'s Value> + Clone,
+        specs: impl Iterator<Item = &'s Spec> + Clone,
     ) -> Vec<String> {
         let is_its = |(dump, rule): &(&String, &VolumeRule)| {
             specs.clone().filter(|spec| data_of(spec).any(|own| own == volume)).any(|spec| match rule {
-                VolumeRule::BeforeIn { service, .. } if service == Spec(spec).name() => true,
+                VolumeRule::BeforeIn { service, .. } if service == spec.name() => true,
                 _ => rule.dump().is_some() && data_of(spec).any(|own| own == **dump),
             })
         };
@@ -199,8 +195,8 @@ impl Catalog {
     }
 
     /// The specifications of all services of the swarm.
-    pub(super) fn specs(&self) -> impl Iterator<Item = &Value> + Clone {
-        self.swarm.services.iter().map(|service| Service(service).spec().0)
+    pub(super) fn specs(&self) -> impl Iterator<Item = &Spec> + Clone {
+        self.swarm.specs()
     }
 
     /// Whether the inventory accepts that a volume starts empty after its node is lost.
@@ -225,28 +221,24 @@ impl Catalog {
     }
 
     /// The record of a node. A machine that was replaced may have left one with the same name.
-    pub(super) fn member(&self, node: &NodeName) -> Option<&Value> {
-        let named = self.swarm.nodes.iter().filter(|member| inventory_name(member) == Some(&node.0));
-        named.min_by_key(|member| is_down(member))
+    pub(super) fn member(&self, node: &NodeName) -> Option<&Member> {
+        let named = self.swarm.members.iter().filter(|member| member.inventory_name() == Some(&node.0));
+        named.min_by_key(|member| member.is_down())
     }
 
     /// The members that have a label for this volume.
-    pub(super) fn labelled(&self, volume: &str) -> Vec<(&Value, Place)> {
-        self.swarm
-            .nodes
-            .iter()
-            .filter_map(|member| Some((member, self.place(Node(member), volume)?)))
-            .collect()
+    pub(super) fn labelled(&self, volume: &str) -> Vec<(&Member, Place)> {
+        self.swarm.members.iter().filter_map(|member| Some((member, self.place(member, volume)?))).collect()
     }
 
     /// What the label of a member says. That of a move to a node which has gone says nothing.
-    pub(super) fn place(&self, member: Node<'_>, volume: &str) -> Option<Place> {
+    pub(super) fn place(&self, member: &Member, volume: &str) -> Option<Place> {
         let has_gone = |place: &Place| matches!(place, Place::MovingTo(to) if self.member(&to.as_str().into()).is_none());
-        pins::place(member.0, volume).filter(|place| !has_gone(place))
+        pins::place(member, volume).filter(|place| !has_gone(place))
     }
 
     /// The same, without the node that a move has already taken the data from.
-    pub(super) fn past_moves(&self, volume: &str) -> Vec<(&Value, Place)> {
+    pub(super) fn past_moves(&self, volume: &str) -> Vec<(&Member, Place)> {
         let mut labelled = self.labelled(volume);
         if labelled.iter().any(|(_, place)| !matches!(place, Place::MovingTo(_))) {
             labelled.retain(|(_, place)| !matches!(place, Place::MovingTo(_)));
@@ -264,25 +256,7 @@ impl Catalog {
     /// The nodes whose label says that they have the valid data.
     pub(super) fn valid_on(&self, volume: &str) -> Vec<NodeName> {
         let labelled = self.past_moves(volume);
-        Vec::from_iter(
-            labelled.into_iter().map(|(member, _)| node_name(member).into()).collect::<BTreeSet<_>>(),
-        )
-    }
-
-    /// The nodes whose copy of a volume counts.
-    pub(super) fn current(&self, volume: &str) -> Vec<NodeName> {
-        let (labelled, holders) =
-            (self.valid_on(volume), || self.holders(volume).into_iter().cloned().collect());
-        if !labelled.is_empty() || !self.is_single(volume) {
-            return if labelled.is_empty() { holders() } else { labelled };
-        }
-        match self.whereabouts(volume) {
-            Whereabouts::OnItsNode(node) | Whereabouts::OnOtherNode(node) | Whereabouts::Away(node, _) => {
-                vec![node]
-            }
-            Whereabouts::InBackups if self.home(volume).is_some() => Vec::new(),
-            _ => holders(),
-        }
+        Vec::from_iter(labelled.into_iter().map(|(member, _)| member.name().into()).collect::<BTreeSet<_>>())
     }
 
     /// Whether a service runs only on the node with the label of a volume.
@@ -291,26 +265,16 @@ impl Catalog {
     }
 
     /// The services that use a volume on any node.
-    pub(super) fn services(&self, volume: &str) -> Vec<&Value> {
-        self.swarm.services.iter().filter(|service| self.uses(Service(service), volume)).collect()
+    pub(super) fn services(&self, volume: &str) -> Vec<&Service> {
+        self.swarm.services.iter().filter(|service| self.uses(service, volume)).collect()
     }
 
     /// Whether a service uses a volume. The name in a service may be a template, so containers count too.
-    pub(super) fn uses(&self, service: Service<'_>, volume: &str) -> bool {
+    pub(super) fn uses(&self, service: &Service, volume: &str) -> bool {
         let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
-        data_of(service.spec().0).any(|own| own == volume)
-            || pins::of(service.spec().0).contains(volume)
+        data_of(service.spec()).any(|own| own == volume)
+            || pins::of(service.spec()).contains(volume)
             || copies.flat_map(Volume::alive).any(|user| user.service.as_deref() == Some(service.name()))
-    }
-
-    /// The members on which a service has tasks.
-    pub(super) fn runs_on(&self, service: Service<'_>) -> Vec<&Value> {
-        let has_task = |member: &&Value| {
-            self.swarm
-                .tasks_of(service.0)
-                .any(|task| Task(task).is_on(Node(member)) && self.swarm.is_alive(task))
-        };
-        self.swarm.nodes.iter().filter(has_task).collect()
     }
 
     /// Fails unless a node can do jobs.

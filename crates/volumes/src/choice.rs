@@ -10,7 +10,7 @@ use skep_plan::plan::{PhaseName, Plan, Step};
 use skep_stack::pins;
 
 use super::hold::Hold;
-use super::moves::tied;
+use super::moves::moving_together;
 use super::restore::refuse_open_move;
 use super::{Catalog, Whereabouts, step};
 
@@ -67,7 +67,7 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
             "look at `skep status`",
         )
     })?;
-    let mut volumes = if *is_empty { vec![volume.clone()] } else { tied(catalog, node, volume) };
+    let mut volumes = if *is_empty { vec![volume.clone()] } else { moving_together(catalog, node, volume) };
     volumes.retain(|one| {
         one == volume || catalog.entry(node, one).is_none_or(|entry| entry.presence != Presence::Awaited)
     });
@@ -84,7 +84,7 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
         ));
     }
     let running: Vec<_> =
-        hold.services.iter().flat_map(|service| catalog.runs_on(skep_docker::Service(service))).collect();
+        hold.services.iter().flat_map(|service| catalog.swarm.occupied_by(service)).collect();
     let is_settled = |one: &String| {
         catalog.recorded(one).as_ref() == Some(node)
             && catalog.entry(node, one).is_none_or(|entry| entry.presence != Presence::Awaited)
@@ -92,9 +92,9 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
     let begins =
         catalog.begin(node, &volumes).filter(|_| !steps.is_empty() || !volumes.iter().all(is_settled));
     let others = hold.labelled().into_iter().filter(|other| *other != member);
-    steps.extend(others.map(|other| hold.relabel(skep_docker::Node(other), None)).chain(begins.clone()));
+    steps.extend(others.map(|other| hold.relabel(other, None)).chain(begins.clone()));
     // A task that runs on the chosen node keeps running.
-    steps.extend(hold.label(skep_docker::Node(member), Some(Place::Here)));
+    steps.extend(hold.label(member, Some(Place::Here)));
     steps.extend(hold.pin(&[]).into_iter().chain(siblings));
     let is_moved = running.iter().all(|own| *own != member);
     for one in &volumes {

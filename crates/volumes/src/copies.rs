@@ -3,16 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use serde_json::Value;
 use skep_base::words::{rough_time, typed_word};
-use skep_docker::{Node, Service, Task};
+use skep_docker::{Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::contents;
 use skep_stack::local_files::data_of;
 use skep_stack::pins;
-use skep_stack::plan::Observed;
-use skep_stack::tasks::node_name;
 
 /// What a node has at the path of a volume or folder.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -31,50 +28,35 @@ pub struct Measure {
 pub type Measures = BTreeMap<(NodeName, String), Measure>;
 
 /// Whether a volume should exist only once: a service with one task uses it, and none that is meant for several nodes.
-pub fn is_unique<'s>(volume: &str, specs: impl Iterator<Item = &'s Value>) -> bool {
+pub fn is_unique<'s>(volume: &str, specs: impl Iterator<Item = &'s Spec>) -> bool {
     let users: Vec<_> = specs.filter(|spec| data_of(spec).any(|own| own == volume)).collect();
-    let is_spread = |spec: &&Value| {
-        let spec = skep_docker::Spec(spec);
-        spec.is_global() || (spec.replicas() > Some(1) && !pins::of(spec.0).contains(volume))
-    };
-    !volume.contains("{{")
-        && users.iter().any(|spec| {
-            pins::is_single(skep_docker::Spec(spec)) && !pins::runs_anywhere(skep_docker::Spec(spec))
-        })
-        && !users.iter().any(is_spread)
+    let is_spread =
+        |spec: &Spec| spec.is_global() || (spec.replicas() > Some(1) && !pins::of(spec).contains(volume));
+    let is_template = volume.contains("{{");
+    !is_template && users.iter().any(|spec| pins::needs_its_files(spec)) && !users.into_iter().any(is_spread)
 }
 
-/// The nodes on which a task of a service with this volume runs.
-pub(super) fn used_on(volume: &str, swarm: &Observed) -> Vec<NodeName> {
-    let uses = |service: &&Value| {
-        let spec = Service(service).spec().0;
-        !pins::runs_anywhere(skep_docker::Spec(spec)) && data_of(spec).any(|own| own == volume)
-    };
-    let tasks = || {
-        swarm
-            .services
-            .iter()
-            .filter(uses)
-            .flat_map(|service| swarm.tasks_of(service))
-            .filter(|task| swarm.runs(task))
-    };
-    let members = swarm.nodes.iter().filter(|member| tasks().any(|task| Task(task).is_on(Node(member))));
-    members.map(|member| node_name(member).into()).collect()
+/// The nodes on which a service runs that needs this volume.
+pub(super) fn used_on(volume: &str, swarm: &SwarmSnapshot) -> Vec<NodeName> {
+    let needs_it = |spec: &Spec| !pins::runs_anywhere(spec) && data_of(spec).any(|own| own == volume);
+    let users = swarm.services.iter().filter(|service| needs_it(service.spec()));
+    let used: Vec<_> = users.flat_map(|service| swarm.runs_on(service)).collect();
+    swarm.members.iter().filter(|member| used.contains(member)).map(|member| member.name().into()).collect()
 }
 
 /// The warning about a volume that these nodes have. None unless two of the copies have files or are in use.
 pub fn warning(
     volume: &str,
     nodes: &[NodeName],
-    swarm: &Observed,
+    swarm: &SwarmSnapshot,
     measures: &Measures,
     now: u64,
 ) -> Option<Finding> {
     let (used, measure) =
         (used_on(volume, swarm), |node: &NodeName| measures.get(&(node.clone(), volume.to_owned())));
     let labelled: Vec<_> =
-        swarm.nodes.iter().filter(|member| pins::place(member, volume).is_some()).collect();
-    let real = labelled.first().map(|member| NodeName::from(node_name(member)));
+        swarm.members.iter().filter(|member| pins::place(member, volume).is_some()).collect();
+    let real = labelled.first().map(|member| NodeName::from(member.name()));
     let counts = |node: &&NodeName| {
         used.contains(node) || real.as_ref() == Some(node) || measure(node).is_none_or(|own| own.files > 0)
     };

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use serde_json::Value;
 use skep_agent::backup::folders::rule_for;
 use skep_base::words::list;
+use skep_docker::Spec;
 use skep_inventory::model::Inventory;
 use skep_plan::cluster::Finding;
 use skep_stack::local_files::written_folders;
@@ -22,7 +22,7 @@ pub fn is_unchosen(folder: &str, inventory: &Inventory) -> bool {
 }
 
 /// One warning for all such folders of these services.
-pub fn warning<'s>(specs: impl Iterator<Item = &'s Value>, inventory: &Inventory) -> Option<Finding> {
+pub fn warning<'s>(specs: impl Iterator<Item = &'s Spec>, inventory: &Inventory) -> Option<Finding> {
     let folders: BTreeSet<_> =
         specs.flat_map(written_folders).filter(|folder| is_unchosen(folder, inventory)).collect();
     let first = folders.first()?;

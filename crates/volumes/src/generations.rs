@@ -12,7 +12,6 @@ use skep_plan::cluster::volume_labels::Place;
 use skep_plan::cluster::{Finding, Severity};
 use skep_plan::plan::Step;
 use skep_plan::plan::backup::BackupAction;
-use skep_stack::tasks::{node_name, takes_tasks};
 
 use super::copies::is_unique;
 use super::{Catalog, step};
@@ -79,8 +78,8 @@ impl Catalog {
         let mut labelled = self.past_moves(volume);
         labelled.retain(|(_, place)| *place != Place::Restoring);
         let label =
-            labelled.into_iter().min_by_key(|(member, place)| (*place != Place::Here, !takes_tasks(member)));
-        let label = label.map(|(member, _)| node_name(member).into());
+            labelled.into_iter().min_by_key(|(member, place)| (*place != Place::Here, !member.takes_tasks()));
+        let label = label.map(|(member, _)| member.name().into());
         label.or_else(|| self.left.get(volume).cloned()).or_else(|| self.recorded(volume))
     }
 

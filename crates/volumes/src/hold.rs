@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use skep_agent::backup::volume::{Volume, VolumeKind};
 use skep_base::words::typed_word;
-use skep_docker::{Node, Service};
+use skep_docker::{Member, Service};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
@@ -13,7 +12,6 @@ use skep_plan::plan::Step;
 use skep_plan::plan::backup::BackupAction;
 use skep_stack::pins;
 use skep_stack::placement::{Unfit, unfit};
-use skep_stack::tasks::{name, takes_tasks};
 
 use super::{Catalog, step};
 
@@ -23,7 +21,7 @@ pub(super) struct Hold<'c> {
     volumes: &'c [String],
     /// The node that has the data afterwards. It does the steps that change the swarm.
     target: &'c NodeName,
-    pub(super) services: Vec<&'c Value>,
+    pub(super) services: Vec<&'c Service>,
     /// Their other volumes whose labels come along.
     siblings: Vec<String>,
 }
@@ -31,7 +29,7 @@ pub(super) struct Hold<'c> {
 impl<'c> Hold<'c> {
     /// All services of the volumes.
     pub(super) fn of(catalog: &'c Catalog, volumes: &'c [String], target: &'c NodeName) -> Self {
-        let uses = |service: &&Value| volumes.iter().any(|volume| catalog.uses(Service(service), volume));
+        let uses = |service: &&Service| volumes.iter().any(|volume| catalog.uses(service, volume));
         Self {
             catalog,
             volumes,
@@ -47,7 +45,7 @@ impl<'c> Hold<'c> {
         let (catalog, mut steps, mut is_whole) = (self.catalog, Vec::new(), true);
         let Some(target) = catalog.member(self.target) else { return Ok((steps, true)) };
         let followed: BTreeSet<_> =
-            self.services.iter().flat_map(|service| pins::of(Service(service).spec().0)).collect();
+            self.services.iter().flat_map(|service| pins::of(service.spec())).collect();
         for volume in followed
             .into_iter()
             .filter(|one| !self.volumes.contains(one) && pins::place(target, one) != Some(Place::Here))
@@ -67,11 +65,8 @@ impl<'c> Hold<'c> {
             let place = if catalog.may_be_lost(&volume) { Place::Here } else { Place::Lost };
             is_whole &= place == Place::Here;
             let others = hold.labelled().into_iter().filter(|other| *other != target);
-            steps.extend(
-                others
-                    .map(|other| hold.relabel(Node(other), None))
-                    .chain(hold.label(Node(target), Some(place))),
-            );
+            steps
+                .extend(others.map(|other| hold.relabel(other, None)).chain(hold.label(target, Some(place))));
             self.siblings.push(volume);
         }
         Ok((steps, is_whole))
@@ -79,45 +74,40 @@ impl<'c> Hold<'c> {
 
     /// For a caller that labels each volume of the services itself.
     pub(super) fn ignore_other_volumes(&mut self) {
-        self.siblings =
-            self.services.iter().flat_map(|service| pins::of(Service(service).spec().0)).collect();
+        self.siblings = self.services.iter().flat_map(|service| pins::of(service.spec())).collect();
     }
 
     /// The volumes that a service uses, but does not follow yet.
-    pub(super) fn unpinned(&self, service: Service<'_>) -> Vec<String> {
-        let pinned = pins::of(service.spec().0);
+    pub(super) fn unpinned(&self, service: &Service) -> Vec<String> {
+        let pinned = pins::of(service.spec());
         let lacks = |volume: &&String| self.catalog.uses(service, volume) && !pinned.contains(*volume);
         self.volumes.iter().filter(lacks).cloned().collect()
     }
 
-    /// Whether a constraint may tie a service to one node. That would change what it is if it runs on several, and it
+    /// Whether a constraint may pin a service to one node. That would change what it is if it runs on several, and it
     /// would run a job again.
-    pub(super) fn can_pin(&self, service: Service<'_>) -> bool {
+    pub(super) fn can_pin(&self, service: &Service) -> bool {
         let spec = service.spec();
-        !spec.is_global() && !spec.is_job() && self.catalog.runs_on(service).len() < 2
+        !spec.is_global() && !spec.is_job() && self.catalog.swarm.occupied_by(service).len() < 2
     }
 
     /// Fails if a service cannot follow the volumes. `advice` says what the user can do about that instead.
-    pub(super) fn check_pins(&self, advice: impl Fn(&Value) -> String) -> Result<(), Finding> {
+    pub(super) fn check_pins(&self, advice: impl Fn(&Service) -> String) -> Result<(), Finding> {
         for service in &self.services {
-            let spec = Service(service).spec();
-            if let (Some(volume), false) =
-                (self.unpinned(Service(service)).first(), self.can_pin(Service(service)))
-            {
+            let spec = service.spec();
+            if let (Some(volume), false) = (self.unpinned(service).first(), self.can_pin(service)) {
                 let what = if spec.is_job() { "is a job" } else { "is meant for several nodes" };
                 let message =
-                    format!("{} uses {volume} and {what}, so skep cannot stop it for that", name(service));
+                    format!("{} uses {volume} and {what}, so skep cannot stop it for that", service.name());
                 return Err(Finding::new(&[], message, advice(service)));
             }
             let Some(member) = self.catalog.member(self.target) else {
                 let message = format!("{} is not a member of the swarm", self.target);
                 return Err(Finding::of(self.target, message, "run `skep up`"));
             };
-            let (free, member) = (
-                pins::without(spec.0, &[self.volumes, &self.siblings].concat()),
-                std::slice::from_ref(member),
-            );
-            if let Some(unfit) = unfit(skep_docker::Spec(&free), member) {
+            let (free, member) =
+                (pins::without(spec, &[self.volumes, &self.siblings].concat()), std::slice::from_ref(member));
+            if let Some(unfit) = unfit(&free, member) {
                 let cause = match unfit {
                     Unfit::Constraint(text) => format!("it does not meet the constraint `{text}`"),
                     Unfit::Combination => "the image is not made for its architecture".to_owned(),
@@ -128,7 +118,7 @@ impl<'c> Hold<'c> {
                 );
                 return Err(Finding::new(
                     &[],
-                    format!("{} cannot run on {}: {cause}", name(service), self.target),
+                    format!("{} cannot run on {}: {cause}", service.name(), self.target),
                     help,
                 ));
             }
@@ -139,9 +129,9 @@ impl<'c> Hold<'c> {
     /// Fails if the containers on a node would not stop, or would lose data if they did.
     pub(super) fn check_stop(&self, node: &NodeName, drops_anonymous: bool) -> Result<(), Finding> {
         let is_held = |service: &Option<String>| {
-            self.services.iter().any(|held| service.as_deref() == Some(name(held)))
+            self.services.iter().any(|held| service.as_deref() == Some(held.name()))
         };
-        let is_paused = self.catalog.member(node).is_some_and(|member| Node(member).is_paused());
+        let is_paused = self.catalog.member(node).is_some_and(|member| member.is_paused());
         for volume in self.catalog.volumes.get(node).into_iter().flatten() {
             let (is_ours, name) = (self.volumes.contains(&volume.name), &volume.name);
             for user in volume.alive() {
@@ -182,49 +172,48 @@ impl<'c> Hold<'c> {
     }
 
     /// Lets all services follow the volumes. `now_on` get the label first, so that no task is replaced.
-    pub(super) fn pin(&self, now_on: &[&Value]) -> Vec<Step> {
-        let pin = |service: &&Value| {
-            let (volumes, service) = (self.unpinned(Service(service)), name(service).to_owned());
+    pub(super) fn pin(&self, now_on: &[&Member]) -> Vec<Step> {
+        let pin = |service: &&Service| {
+            let (volumes, service) = (self.unpinned(service), service.name().to_owned());
             (!volumes.is_empty()).then(|| step(self.target, BackupAction::Pin { service, volumes }))
         };
         let pins: Vec<_> = self.services.iter().filter_map(pin).collect();
         let is_unlabelled =
-            |member: &&&Value| self.volumes.iter().all(|volume| self.is_free(Node(member), volume));
+            |member: &&&Member| self.volumes.iter().all(|volume| self.is_free(member, volume));
         let first = now_on.iter().filter(|_| !pins.is_empty()).filter(is_unlabelled);
-        first.filter_map(|member| self.label(Node(member), Some(Place::Here))).chain(pins.clone()).collect()
+        first.filter_map(|member| self.label(member, Some(Place::Here))).chain(pins.clone()).collect()
     }
 
     /// Whether no interrupted run keeps the services of a volume from a member.
-    fn is_free(&self, member: Node<'_>, volume: &str) -> bool {
-        pins::place(member.0, volume).is_none_or(|place| place == Place::Here)
+    fn is_free(&self, member: &Member, volume: &str) -> bool {
+        pins::place(member, volume).is_none_or(|place| place == Place::Here)
     }
 
     /// Sets or removes the labels of a member, unless it has them so already.
-    pub(super) fn label(&self, member: Node<'_>, place: Option<Place>) -> Option<Step> {
-        let differs = self.volumes.iter().any(|volume| pins::place(member.0, volume) != place);
+    pub(super) fn label(&self, member: &Member, place: Option<Place>) -> Option<Step> {
+        let differs = self.volumes.iter().any(|volume| pins::place(member, volume) != place);
         differs.then(|| self.relabel(member, place))
     }
 
     /// The same, for a member whose labels an earlier step has changed.
-    pub(super) fn relabel(&self, member: Node<'_>, place: Option<Place>) -> Step {
+    pub(super) fn relabel(&self, member: &Member, place: Option<Place>) -> Step {
         let (node_id, name) = (member.id().to_owned(), member.name().to_owned());
         let (volumes, value) = (self.volumes.to_vec(), place.map(|place| place.to_string()));
         step(self.target, BackupAction::Label { node_id, name, volumes, value })
     }
 
     /// The members that have a label for any of the volumes.
-    pub(super) fn labelled(&self) -> Vec<&'c Value> {
+    pub(super) fn labelled(&self) -> Vec<&'c Member> {
         let has_one =
-            |member: &&Value| self.volumes.iter().any(|volume| pins::place(member, volume).is_some());
-        self.catalog.swarm.nodes.iter().filter(has_one).collect()
+            |member: &&Member| self.volumes.iter().any(|volume| pins::place(member, volume).is_some());
+        self.catalog.swarm.members.iter().filter(has_one).collect()
     }
 
     /// Waits for the services that should run.
     pub(super) fn await_services(&self) -> Option<Step> {
-        let should_run =
-            self.services.iter().filter(|one| !Service(one).spec().is_off() && !Service(one).spec().is_job());
-        let services: Vec<_> = should_run.map(|service| name(service).to_owned()).collect();
-        let can_run = self.catalog.member(self.target).is_some_and(takes_tasks);
+        let should_run = self.services.iter().filter(|one| !one.spec().is_off() && !one.spec().is_job());
+        let services: Vec<_> = should_run.map(|service| service.name().to_owned()).collect();
+        let can_run = self.catalog.member(self.target).is_some_and(Member::takes_tasks);
         (can_run && !services.is_empty()).then(|| step(self.target, BackupAction::AwaitServices { services }))
     }
 }

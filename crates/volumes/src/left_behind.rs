@@ -2,17 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use skep_agent::backup::folders::{is_folder, labelled_volume};
 use skep_agent::backup::volume::SHARE;
-use skep_docker::{Node, Service, Task};
+use skep_docker::{Member, Service};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_plan::cluster::local_files::{written_folders, written_volumes};
+
 use skep_plan::cluster::volume_backups::age;
 use skep_stack::pins;
 use skep_stack::placement::eligible;
-use skep_stack::tasks::takes_tasks;
 
 use super::listing::{Row, RowState, row, rows};
 use super::{Catalog, Whereabouts};
@@ -57,10 +55,10 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
     rows.retain(|row| departure != Departure::Drain || !row.volume.starts_with(SHARE));
     rows.retain(|row| departure != Departure::Drain || !catalog.is_unbound(&row.volume));
     let is_free =
-        |other: &&NodeName| !nodes.contains(other) && catalog.member(other).is_some_and(takes_tasks);
+        |other: &&NodeName| !nodes.contains(other) && catalog.member(other).is_some_and(Member::takes_tasks);
     let other = |volume: &str| {
-        let users = catalog.services(volume).into_iter().map(|service| pins::untied(Service(service).spec()));
-        let places = Vec::from_iter(users.map(|spec| eligible(&spec, &catalog.swarm.nodes)));
+        let users = catalog.services(volume).into_iter().map(|service| pins::unpinned(service.spec()));
+        let places = Vec::from_iter(users.map(|spec| eligible(&spec, &catalog.swarm.members)));
         let fits = |node: &&NodeName| {
             catalog.member(node).is_some_and(|it| places.iter().all(|all| all.contains(&it)))
         };
@@ -99,13 +97,11 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
 
 /// What the swarm knows of the files on a node that is off: its labels, and what its last tasks have written to.
 fn last_used(catalog: &Catalog, node: &NodeName) -> BTreeSet<String> {
-    let Some(member) = catalog.member(node).map(Node) else { return BTreeSet::new() };
-    let was_there = |service: &&Value| catalog.swarm.tasks_of(service).any(|task| Task(task).is_on(member));
-    let specs = catalog.swarm.services.iter().filter(was_there).map(|service| Service(service).spec().0);
-    let written =
-        specs.flat_map(|spec| written_volumes(spec).map(str::to_owned).chain(written_folders(spec)));
-    let written =
-        written.filter(|name| catalog.layout.stays_behind(name) && catalog.labelled(name).is_empty());
+    let Some(member) = catalog.member(node) else { return BTreeSet::new() };
+    let was_there = |service: &&Service| catalog.swarm.tasks_of(service).any(|task| task.is_on(member));
+    let specs = catalog.swarm.services.iter().filter(was_there).map(|service| service.spec());
+    let written = specs.flat_map(|spec| catalog.layout.local_data(spec));
+    let written = written.filter(|name| catalog.labelled(name).is_empty());
     written.chain(member.labels().pairs().filter_map(|(key, _)| labelled_volume(key))).collect()
 }
 

@@ -6,13 +6,14 @@ mod catalog;
 pub mod choice;
 pub mod copies;
 pub mod copy;
-pub mod first_label;
+
 pub mod folders;
 mod generations;
 mod hold;
 pub mod left_behind;
 pub mod listing;
 pub mod moves;
+pub mod new_pins;
 mod new_place;
 pub mod old_labels;
 pub mod renames;
@@ -24,7 +25,6 @@ mod start;
 mod stopped_containers;
 #[cfg(test)]
 mod tests;
-pub mod ties;
 pub mod vanished;
 mod waits;
 mod way_back;
@@ -35,7 +35,7 @@ use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, Step};
 
 pub use catalog::Catalog;
-pub use catalog::{ADD_BACKUP, NO_BACKUP, Repositories};
+pub use catalog::{ADD_BACKUP, MissingDisk, NO_BACKUP, Repositories};
 pub use start::{Start, StartWatch};
 pub use waits::help_for_waiting;
 pub use whereabouts::Whereabouts;

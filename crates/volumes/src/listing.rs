@@ -12,7 +12,6 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
 use skep_stack::pins;
-use skep_stack::tasks::name;
 
 use super::copies::{is_unique, warning};
 use super::{Catalog, Repositories, Whereabouts};
@@ -178,12 +177,12 @@ pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowSt
     let is_copied_since = |ran| entry.backup.as_ref().is_some_and(|last| last.time > ran);
     let of_run = catalog.states.get(node).filter(|it| state == RowState::Current && !is_copied_since(it.ran));
     let failure = entry.failure.or_else(|| of_run?.failure.clone());
-    let place = catalog.member(node).and_then(|member| catalog.place(skep_docker::Node(member), volume));
+    let place = catalog.member(node).and_then(|member| catalog.place(member, volume));
     Row {
         node: node.clone(),
         volume: volume.to_owned(),
         state,
-        services: catalog.services(volume).into_iter().map(|service| name(service).to_owned()).collect(),
+        services: catalog.services(volume).into_iter().map(|service| service.name().to_owned()).collect(),
         bytes: catalog.size(node, volume).or(entry.backup.as_ref().map(|last| last.bytes)),
         backup: entry.backup.filter(|last| !catalog.has_vanished(node, last)),
         is_skipped: entry.presence == Presence::Skipped

@@ -3,12 +3,12 @@
 //! The labels say how far a move has come. Until the new node has the label `here`, the old node has the valid data, and
 //! a repeated move begins again. After that, only the old copy is left to remove.
 
-use serde_json::Value;
 use skep_agent::backup::folders::overlap;
 use skep_agent::backup::volume::{Volume, VolumeKind};
 use skep_agent::backup::{Presence, Purpose};
 use skep_base::words::{list, typed_word};
-use skep_docker::{Service, id};
+use skep_docker::Member;
+use skep_docker::Service;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::hardware::of_disk;
@@ -17,7 +17,6 @@ use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{PhaseName, Plan, Step};
 use skep_stack::local_files::written_folders;
 use skep_stack::pins;
-use skep_stack::tasks::{node_name, takes_tasks};
 
 use super::catalog::{ADD_BACKUP, NO_BACKUP, only};
 use super::hold::Hold;
@@ -36,7 +35,7 @@ pub struct Move {
     pub force: bool,
 }
 
-/// Plans a move, or what is left of one. A move to the node that has the volume only ties the services to it.
+/// Plans a move, or what is left of one. A move to the node that has the volume only pins the services to it.
 pub fn plan(catalog: &Catalog, wanted: &Move) -> Plan {
     let mut plan = make(catalog, wanted).unwrap_or_else(|refusal| Plan::refused(vec![refusal]));
     plan.warn(super::stopped_containers::warnings(catalog, &plan));
@@ -57,12 +56,12 @@ pub fn give_up(catalog: &Catalog, wanted: &Move) -> Plan {
 }
 
 fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
-    // Without backups, a move can only tie the services to a node that has the volume.
+    // Without backups, a move can only pin the services to a node that has the volume.
     if catalog.is_unwanted && catalog.volume(&wanted.to, &wanted.volume).is_none() {
         return Err(Finding::new(&[], NO_BACKUP, ADD_BACKUP));
     }
     let (from, to) = (&source(catalog, wanted)?, &wanted.to);
-    let volumes = &tied(catalog, from, &wanted.volume);
+    let volumes = &moving_together(catalog, from, &wanted.volume);
     let nested = volumes.iter().find_map(|inner| {
         Some((
             inner,
@@ -89,7 +88,7 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         steps.extend(finish(catalog, &hold, volumes, (to, new), steps.is_empty()));
         return Ok(Plan::of(PhaseName::Backup, steps));
     }
-    let is_third = |(member, _): &(&Value, Place)| *member != old && *member != new;
+    let is_third = |(member, _): &(&Member, Place)| *member != old && *member != new;
     let mut open = catalog.labelled(&wanted.volume).into_iter().filter(is_third);
     if let Some(command) = open.find_map(|(_, place)| place.unfinished(&wanted.volume)) {
         let message = format!("an earlier move of {} is not finished", wanted.volume);
@@ -108,7 +107,7 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         catalog.check_ready(node)?;
         hold.check_stop(node, wanted.force)?;
     }
-    if !takes_tasks(new) {
+    if !new.takes_tasks() {
         return Err(Finding::of(
             to,
             format!("{to} takes no tasks"),
@@ -125,22 +124,17 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         return Err(Finding::of(to, message, "stop them first, or choose another node"));
     }
     // A move back may follow a move that has not removed its old copy.
-    steps.extend(hold.label(skep_docker::Node(new), None));
-    steps.push(hold.relabel(skep_docker::Node(old), Some(Place::MovingTo(to.0.clone()))));
+    steps.extend(hold.label(new, None));
+    steps.push(hold.relabel(old, Some(Place::MovingTo(to.0.clone()))));
     steps.extend([step(from, BackupAction::AwaitStop { volumes: volumes.clone() }), copy(from)]);
     steps.extend(transfer(catalog, volumes, from, to));
-    steps.extend(
-        catalog
-            .begin(to, volumes)
-            .into_iter()
-            .chain([hold.relabel(skep_docker::Node(new), Some(Place::Here))]),
-    );
+    steps.extend(catalog.begin(to, volumes).into_iter().chain([hold.relabel(new, Some(Place::Here))]));
     steps.extend(hold.await_services().into_iter().chain([copy(to)]));
     steps
         .extend(volumes.iter().map(|volume| step(from, BackupAction::RemoveCopy { volume: volume.clone() })));
-    steps.push(hold.relabel(skep_docker::Node(old), None));
+    steps.push(hold.relabel(old, None));
     let mut plan = Plan::of(PhaseName::Backup, steps);
-    plan.warn(hold.services.iter().filter_map(|service| paths_that_stay(Service(service), volumes, from)));
+    plan.warn(hold.services.iter().filter_map(|service| paths_that_stay(service, volumes, from)));
     Ok(plan)
 }
 
@@ -150,7 +144,8 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
         let message = format!("the restore of {volume} is not finished");
         return Err(Finding::new(&[], message, format!("run `skep volume restore {volume}` again")));
     }
-    let (mut nodes, valid) = (catalog.current(volume), catalog.valid_on(volume));
+    let mut nodes = catalog.meant_nodes(volume);
+    let valid = catalog.valid_on(volume);
     match of {
         // A move that is repeated names the node that it began on.
         Some(_) if valid == [to.clone()] => {}
@@ -208,19 +203,19 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
 }
 
 /// The volume, and all others of the node that its services need.
-pub(super) fn tied(catalog: &Catalog, node: &NodeName, volume: &str) -> Vec<String> {
-    let mut tied = vec![volume.to_owned()];
+pub(super) fn moving_together(catalog: &Catalog, node: &NodeName, volume: &str) -> Vec<String> {
+    let mut together = vec![volume.to_owned()];
     let moves = |own: &&Volume| {
         own.kind == VolumeKind::Local || (own.kind == VolumeKind::Folder && catalog.is_copied(&own.name))
     };
     let local = || catalog.volumes[node].iter().filter(moves).map(|own| &own.name);
     loop {
-        let services: Vec<_> = tied.iter().flat_map(|volume| catalog.services(volume)).collect();
+        let services: Vec<_> = together.iter().flat_map(|volume| catalog.services(volume)).collect();
         let is_needed =
-            |own: &&String| !tied.contains(own) && services.iter().any(|one| catalog.uses(Service(one), own));
+            |own: &&String| !together.contains(own) && services.iter().any(|one| catalog.uses(one, own));
         match local().find(is_needed) {
-            Some(more) => tied.push(more.clone()),
-            None => return tied,
+            Some(more) => together.push(more.clone()),
+            None => return together,
         }
     }
 }
@@ -242,18 +237,18 @@ fn finish(
     catalog: &Catalog,
     hold: &Hold<'_>,
     volumes: &[String],
-    (to, new): (&NodeName, &Value),
+    (to, new): (&NodeName, &Member),
     is_unchanged: bool,
 ) -> Vec<Step> {
     let moving = Some(Place::MovingTo(to.0.clone()));
     let mut left = hold.labelled();
-    left.retain(|member| id(member) != id(new) && pins::place(member, &volumes[0]) == moving);
+    left.retain(|member| member.id() != new.id() && pins::place(member, &volumes[0]) == moving);
     let was_held =
         volumes.iter().any(|volume| pins::place(new, volume).is_some_and(|place| place != Place::Here));
     // The other node may have begun a generation before the move was given up.
     let is_outranked = volumes.iter().any(|volume| catalog.recorded(volume).is_some_and(|real| real != *to));
     let mut steps = Vec::from_iter(catalog.begin(to, volumes).filter(|_| was_held || is_outranked));
-    steps.extend(hold.label(skep_docker::Node(new), Some(Place::Here)).filter(|_| is_unchanged || was_held));
+    steps.extend(hold.label(new, Some(Place::Here)).filter(|_| is_unchanged || was_held));
     // Also if nothing is left to change, "all is well" must be about what runs.
     let is_down =
         hold.services.iter().any(|one| !catalog.swarm.tasks_of(one).any(|task| catalog.swarm.runs(task)));
@@ -262,16 +257,16 @@ fn finish(
         steps.push(step(to, BackupAction::Copy { volumes: volumes.to_vec(), purpose: Purpose::Move }));
     }
     for old in left {
-        let from = &NodeName::from(node_name(old));
+        let from = &NodeName::from(old.name());
         let copies = volumes.iter().filter(|_| catalog.ready.contains(from));
         steps.extend(copies.map(|volume| step(from, BackupAction::RemoveCopy { volume: volume.clone() })));
-        steps.push(hold.relabel(skep_docker::Node(old), None));
+        steps.push(hold.relabel(old, None));
     }
     steps
 }
 
-fn paths_that_stay(service: Service<'_>, moved: &[String], from: &NodeName) -> Option<Finding> {
-    let paths: Vec<_> = written_folders(service.spec().0).filter(|path| !moved.contains(path)).collect();
+fn paths_that_stay(service: &Service, moved: &[String], from: &NodeName) -> Option<Finding> {
+    let paths: Vec<_> = written_folders(service.spec()).filter(|path| !moved.contains(path)).collect();
     let message =
         format!("{} also binds {}, which skep does not take along from {from}", service.name(), list(&paths));
     (!paths.is_empty()).then(|| Finding::new(&[], message, "the new node needs these paths too"))

@@ -2,14 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use skep_agent::backup::folders::labelled_volume;
-use skep_docker::{Node, Service};
+use skep_docker::Member;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::{PhaseName, Plan, Step};
 use skep_stack::local_files::data_of;
-use skep_stack::tasks::node_name;
 
 use super::Catalog;
 use super::copies::is_unique;
@@ -19,7 +17,7 @@ use super::new_place::followers;
 /// Afterwards, a service can start only where its real copy is. If that node is off, the service waits for it. `via` does
 /// the steps.
 pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
-    let keys = catalog.swarm.nodes.iter().flat_map(|member| Node(member).labels().pairs());
+    let keys = catalog.swarm.members.iter().flat_map(|member| member.labels().pairs());
     let labelled = keys.filter_map(|(key, _)| labelled_volume(key));
     let saved = catalog.specs().flat_map(data_of).filter(|volume| needs_pin(catalog, volume));
     let volumes: BTreeSet<_> = labelled.chain(saved).collect();
@@ -35,19 +33,18 @@ fn correct(catalog: &Catalog, volume: &String, via: &NodeName) -> Vec<Step> {
     let mut hold = Hold::of(catalog, std::slice::from_ref(volume), via);
     let mut steps = Vec::new();
     if let Some(real) = new_home(catalog, volume) {
-        steps.extend(hold.labelled().into_iter().map(|member| hold.relabel(Node(member), None)));
+        steps.extend(hold.labelled().into_iter().map(|member| hold.relabel(member, None)));
         let place = if has_data(catalog, &real, volume) { Place::Here } else { Place::Lost };
-        steps.extend(catalog.member(&real).map(|member| hold.relabel(Node(member), Some(place))));
+        steps.extend(catalog.member(&real).map(|member| hold.relabel(member, Some(place))));
     } else {
         let emptied = catalog.labelled(volume).into_iter();
         let emptied =
             emptied.filter(|(member, place)| *place == Place::Here && has_lost(catalog, member, volume));
-        steps.extend(emptied.map(|(member, _)| hold.relabel(Node(member), Some(Place::Lost))));
+        steps.extend(emptied.map(|(member, _)| hold.relabel(member, Some(Place::Lost))));
     }
     if needs_pin(catalog, volume) {
         let specs = Vec::from_iter(catalog.specs().cloned());
-        hold.services
-            .retain(|service| followers(volume, &specs).any(|spec| spec == Service(service).spec().0));
+        hold.services.retain(|service| followers(volume, &specs).any(|spec| spec == service.spec()));
         steps.extend(hold.pin(&[]));
     }
     steps
@@ -60,8 +57,8 @@ fn new_home(catalog: &Catalog, volume: &str) -> Option<NodeName> {
     }
     let real = catalog.recorded(volume).or_else(|| only_copy(catalog, volume))?;
     let generation = |node: &NodeName| catalog.entry(node, volume).map_or(0, |entry| entry.generation);
-    let is_outdated = |(member, _): &(&Value, Place)| {
-        let node = NodeName::from(node_name(member));
+    let is_outdated = |(member, _): &(&Member, Place)| {
+        let node = NodeName::from(member.name());
         node != real && (generation(&node) < generation(&real) || has_lost(catalog, member, volume))
     };
     catalog.labelled(volume).iter().all(is_outdated).then_some(real)
@@ -78,8 +75,8 @@ fn has_data(catalog: &Catalog, node: &NodeName, volume: &str) -> bool {
 }
 
 /// Whether a member answers, and lacks data that matter.
-fn has_lost(catalog: &Catalog, member: &Value, volume: &str) -> bool {
-    let node = NodeName::from(node_name(member));
+fn has_lost(catalog: &Catalog, member: &Member, volume: &str) -> bool {
+    let node = NodeName::from(member.name());
     let is_used = !catalog.services(volume).is_empty() || catalog.newest_backup(volume).is_some();
     let matters = is_used && !catalog.may_be_lost(volume);
     matters && catalog.volumes.contains_key(&node) && !has_data(catalog, &node, volume)

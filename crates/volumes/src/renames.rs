@@ -2,27 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Node, Service, Spec};
+use skep_docker::{Member, Spec, SwarmSnapshot};
 use skep_inventory::model::Inventory;
 use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
 use skep_stack::image::Image;
 use skep_stack::local_files::local_volumes;
 use skep_stack::pins;
-use skep_stack::plan::Observed;
-use skep_stack::tasks::node_name;
 
 /// The stacks that run, although the inventory does not have them.
-pub fn outside<'o>(swarm: &'o Observed, inventory: &Inventory) -> BTreeSet<&'o str> {
-    let running = swarm.services.iter().filter_map(|service| Service(service).spec().labels().stack());
+pub fn outside<'o>(swarm: &'o SwarmSnapshot, inventory: &Inventory) -> BTreeSet<&'o str> {
+    let running = swarm.services.iter().filter_map(|service| service.spec().labels().stack());
     running.filter(|name| inventory.stacks.iter().all(|stack| stack.name != *name)).collect()
 }
 
 /// The running services with this key in their files, each with its stack.
-fn with_key<'o>(key: &'o str, swarm: &'o Observed) -> impl Iterator<Item = (&'o str, Spec<'o>)> {
-    let specs = swarm.services.iter().map(|service| Service(service).spec());
+fn with_key<'o>(key: &'o str, swarm: &'o SwarmSnapshot) -> impl Iterator<Item = (&'o str, &'o Spec)> {
+    let specs = swarm.services.iter().map(|service| service.spec());
     specs.filter_map(move |spec| {
         Some((spec.labels().stack().filter(|stack| spec.name() == format!("{stack}_{key}"))?, spec))
     })
@@ -30,7 +27,7 @@ fn with_key<'o>(key: &'o str, swarm: &'o Observed) -> impl Iterator<Item = (&'o 
 
 /// The earlier names under which a stack of the inventory still runs: its `was`, and any other one with the same service
 /// on one of its own volumes.
-pub fn predecessors(stack: &Stack, swarm: &Observed, inventory: &Inventory) -> BTreeSet<String> {
+pub fn predecessors(stack: &Stack, swarm: &SwarmSnapshot, inventory: &Inventory) -> BTreeSet<String> {
     let Some(named) = inventory.stacks.iter().find(|named| named.name == stack.name) else {
         return BTreeSet::new();
     };
@@ -38,10 +35,10 @@ pub fn predecessors(stack: &Stack, swarm: &Observed, inventory: &Inventory) -> B
     let new = stack.services.iter().filter(|service| swarm.service(&service.name).is_none());
     let sharing = new.clone().flat_map(|service| {
         let is_its = |volume: &str| {
-            volume.starts_with(&start) && local_volumes(&service.spec).any(|own| own == volume)
+            volume.starts_with(&start) && local_volumes(service.spec()).any(|own| own == volume)
         };
         with_key(&service.key, swarm)
-            .filter(move |(_, spec)| local_volumes(spec.0).any(is_its))
+            .filter(move |(_, spec)| local_volumes(spec).any(is_its))
             .map(|(stack, _)| stack)
     });
     let outside = outside(swarm, inventory);
@@ -49,17 +46,14 @@ pub fn predecessors(stack: &Stack, swarm: &Observed, inventory: &Inventory) -> B
 }
 
 /// Refuses a service that would start on a new volume, while it has data under another name of its stack.
-pub fn problem(stack: &Stack, swarm: &Observed, inventory: &Inventory) -> Option<Finding> {
+pub fn problem(stack: &Stack, swarm: &SwarmSnapshot, inventory: &Inventory) -> Option<Finding> {
     let named = inventory.stacks.iter().find(|named| named.name == stack.name)?;
     let (start, outside) =
         (format!("{}_", named.was.as_ref().unwrap_or(&named.name)), outside(swarm, inventory));
     let repository = |image: &str| Image::read(image).familiar().split(['@', ':']).next().map(str::to_owned);
     let is_known = |volume: &str| {
-        swarm.nodes.iter().any(|member| pins::place(member, volume).is_some())
-            || swarm
-                .services
-                .iter()
-                .any(|service| local_volumes(Service(service).spec().0).any(|own| own == volume))
+        swarm.members.iter().any(|member| pins::place(member, volume).is_some())
+            || swarm.services.iter().any(|service| local_volumes(service.spec()).any(|own| own == volume))
     };
     for service in &stack.services {
         let earlier =
@@ -67,16 +61,16 @@ pub fn problem(stack: &Stack, swarm: &Observed, inventory: &Inventory) -> Option
         for (_, spec) in earlier.filter(|(_, spec)| {
             repository(spec.written_image().unwrap_or(spec.image())) == repository(&service.image)
         }) {
-            for volume in local_volumes(&service.spec).filter(|volume| !is_known(volume)) {
+            for volume in local_volumes(service.spec()).filter(|volume| !is_known(volume)) {
                 let Some(key) = volume.strip_prefix(&start) else { continue };
-                let is_left = |old: &&str| local_volumes(&service.spec).all(|own| own != *old);
-                let old = local_volumes(spec.0)
+                let is_left = |old: &&str| local_volumes(service.spec()).all(|own| own != *old);
+                let old = local_volumes(spec)
                     .filter(is_left)
                     .find_map(|old| Some((old, old.strip_suffix(key)?.strip_suffix('_')?)));
                 // `web_old_db` is another volume of the stack `web`.
                 let Some((old, was)) = old.filter(|(old, _)| !old.starts_with(&start)) else { continue };
                 let node =
-                    swarm.nodes.iter().find(|member| Node(member).takes_tasks()).map_or("NODE", node_name);
+                    swarm.members.iter().find(|member| member.takes_tasks()).map_or("NODE", Member::name);
                 let fix = match was == stack.name {
                     true => format!("take `was` out of `stacks.{was}`"),
                     false => format!(
@@ -99,20 +93,22 @@ pub fn problem(stack: &Stack, swarm: &Observed, inventory: &Inventory) -> Option
 }
 
 /// Warns if a new volume has the key of one that a removed stack has left. `new` are the volumes that no node has yet.
-pub fn leftover(stack: &Stack, new: &[&str], swarm: &Observed, inventory: &Inventory) -> Option<Finding> {
+pub fn leftover(
+    stack: &Stack,
+    new: &[&str],
+    swarm: &SwarmSnapshot,
+    inventory: &Inventory,
+) -> Option<Finding> {
     let is_used = |volume: &str| {
-        swarm.services.iter().any(|service| local_volumes(Service(service).spec().0).any(|own| own == volume))
+        swarm.services.iter().any(|service| local_volumes(service.spec()).any(|own| own == volume))
     };
-    let labelled = |member: &Value| {
+    let labelled = |member: &Member| {
         Vec::from_iter(
-            Node(member)
-                .labels()
-                .pairs()
-                .filter_map(|(key, _)| skep_agent::backup::folders::labelled_volume(key)),
+            member.labels().pairs().filter_map(|(key, _)| skep_agent::backup::folders::labelled_volume(key)),
         )
     };
     let keys: Vec<_> = new.iter().filter_map(|volume| volume.strip_prefix(&stack.name)).collect();
-    let left = swarm.nodes.iter().flat_map(labelled).filter(|volume| !is_used(volume));
+    let left = swarm.members.iter().flat_map(labelled).filter(|volume| !is_used(volume));
     let mut left =
         left.filter_map(|old| Some((keys.iter().find_map(|key| old.strip_suffix(key))?.to_owned(), old)));
     let (was, old) = left.find(|(was, _)| inventory.stacks.iter().all(|named| named.name != *was))?;

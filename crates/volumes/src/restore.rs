@@ -4,19 +4,17 @@ mod routes;
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use skep_agent::backup::Purpose;
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::volume::{SHARE, VolumeKind, tied_groups};
 use skep_base::words::list;
-use skep_docker::Service;
+use skep_docker::{Member, Service};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{PhaseName, Plan, Step};
 use skep_stack::pins;
-use skep_stack::tasks::{name, node_name, takes_tasks};
 
 pub use self::routes::routes;
 pub use self::routes::source_of;
@@ -100,8 +98,7 @@ type Backup = (Route, Listed);
 /// Volumes of one service are restored together, so that it stops only once, and never runs with a part of them.
 fn groups(catalog: &Catalog, backups: Vec<Backup>) -> Vec<Vec<Backup>> {
     tied_groups(backups, |(one, _), (other, _)| {
-        one.on == other.on
-            && catalog.services(&one.volume).iter().any(|it| catalog.uses(Service(it), &other.volume))
+        one.on == other.on && catalog.services(&one.volume).iter().any(|it| catalog.uses(it, &other.volume))
     })
 }
 
@@ -190,52 +187,46 @@ fn around(
     refuse_open_move(catalog, volumes)?;
     let mut hold = Hold::of(catalog, volumes, on);
     let target = catalog.member(on);
-    let stays_away = |service: &Value| {
-        let is_there = catalog.runs_on(Service(service)).iter().any(|member| Some(*member) == target);
-        let cannot_come = Service(service).spec().is_job() || !target.is_some_and(takes_tasks);
-        Service(service).spec().is_off() || (!hold.can_pin(Service(service)) && !is_there && cannot_come)
+    let stays_away = |service: &Service| {
+        let is_there = catalog.swarm.occupied_by(service).iter().any(|member| Some(*member) == target);
+        let cannot_come = service.spec().is_job() || !target.is_some_and(Member::takes_tasks);
+        service.spec().is_off() || (!hold.can_pin(service) && !is_there && cannot_come)
     };
-    let held = hold
-        .services
-        .iter()
-        .copied()
-        .filter(|one| hold.unpinned(Service(one)).is_empty() || !stays_away(one));
+    let held = hold.services.iter().copied().filter(|one| hold.unpinned(one).is_empty() || !stays_away(one));
     hold.services = held.collect();
     let (siblings, is_whole) = hold.take_siblings()?;
-    hold.check_pins(|service| {
-        match Service(service).spec().is_global() || Service(service).spec().is_job() {
-            true => format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards"),
-            false => format!("stop it first: `docker service scale {}=0`", name(service)),
-        }
+    hold.check_pins(|service| match service.spec().is_global() || service.spec().is_job() {
+        true => format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards"),
+        false => format!("stop it first: `docker service scale {}=0`", service.name()),
     })?;
     hold.check_stop(on, force)?;
     let Some(target) = target else { return Ok(Default::default()) };
     let running: Vec<_> =
-        hold.services.iter().flat_map(|service| catalog.runs_on(Service(service))).collect();
+        hold.services.iter().flat_map(|service| catalog.swarm.occupied_by(service)).collect();
     // If the node has the label, other labelled nodes have data of their own, for the tasks of a global service.
     let is_home =
         volumes.iter().all(|volume| pins::place(target, volume).is_some() && !catalog.is_single(volume));
-    let is_other = |member: &&Value| {
+    let is_other = |member: &&Member| {
         *member != target
             && if hold.labelled().contains(member) { !is_home } else { running.contains(member) }
     };
-    let others: Vec<_> = catalog.swarm.nodes.iter().filter(is_other).collect();
+    let others: Vec<_> = catalog.swarm.members.iter().filter(is_other).collect();
     let is_only = volumes.iter().all(|volume| catalog.holders(volume).iter().all(|node| *node == on));
     if hold.services.is_empty() && others.is_empty() && !is_only && hold.labelled().is_empty() {
         return Ok(Default::default());
     }
-    let now_on: Vec<_> = catalog.swarm.nodes.iter().filter(|member| running.contains(member)).collect();
+    let now_on: Vec<_> = catalog.swarm.members.iter().filter(|member| running.contains(member)).collect();
     let mut stop = hold.pin(&now_on);
-    stop.extend(others.iter().map(|member| hold.relabel(skep_docker::Node(member), None)));
-    stop.push(hold.relabel(skep_docker::Node(target), Some(Place::Restoring)));
-    let names = others.iter().map(|member| NodeName::from(node_name(member))).chain([on.clone()]);
+    stop.extend(others.iter().map(|member| hold.relabel(member, None)));
+    stop.push(hold.relabel(target, Some(Place::Restoring)));
+    let names = others.iter().map(|member| NodeName::from(member.name())).chain([on.clone()]);
     for node in names.filter(|node| catalog.ready.contains(node)).collect::<BTreeSet<_>>() {
         if node != *on {
             hold.check_stop(&node, force)?;
         }
         stop.push(step(&node, BackupAction::AwaitStop { volumes: volumes.to_vec() }));
     }
-    let start = siblings.into_iter().chain([hold.relabel(skep_docker::Node(target), Some(Place::Here))]);
+    let start = siblings.into_iter().chain([hold.relabel(target, Some(Place::Here))]);
     Ok((stop, start.chain(hold.await_services().filter(|_| is_whole)).collect()))
 }
 
@@ -244,7 +235,7 @@ pub(super) fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<
         for (member, place) in catalog.labelled(volume) {
             // A move whose data are lost cannot be finished.
             if let (Place::MovingTo(to), Whereabouts::OnItsNode(_)) = (place, catalog.whereabouts(volume))
-                && catalog.volumes.contains_key(&node_name(member).into())
+                && catalog.volumes.contains_key(&member.name().into())
             {
                 let help = format!("run `skep volume move {volume} {to}` again");
                 return Err(Finding::new(&[], format!("the move of {volume} is not finished"), help));
@@ -267,7 +258,7 @@ fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Ve
         doubts.push(Finding::new(&[], message, "restore each such folder by its own name"));
     }
     for service in catalog.services(volume) {
-        let (image, service_name) = (Service(service).spec().image(), name(service));
+        let (image, service_name) = (service.spec().image(), service.name());
         if let Some(then) =
             snapshot.image.as_ref().filter(|_| catalog.services(volume).len() == 1 && !snapshot.is_of(image))
         {
@@ -285,7 +276,7 @@ fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Ve
             .into_iter()
             .flatten()
             .filter(|own| own.kind.is_movable() && catalog.is_copied(&own.name));
-        let others = local.map(|own| &own.name).filter(|own| catalog.uses(Service(service), own));
+        let others = local.map(|own| &own.name).filter(|own| catalog.uses(service, own));
         let others: Vec<_> =
             others.filter(|own| group.iter().all(|(route, _)| route.volume != **own)).collect();
         if !others.is_empty() {

@@ -1,9 +1,8 @@
-//! Ties services to the machines that have got their volumes back, after a node or the whole swarm was lost.
+//! Pins services to the machines that have got their volumes back, after a node or the whole swarm was lost.
 
 use skep_agent::backup::Presence;
 use skep_agent::backup::folders::labelled_volume;
 use skep_agent::backup::volume::SHARE;
-use skep_docker::{Node, Service};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::{PhaseName, Plan, Step};
@@ -20,7 +19,7 @@ pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
         let mut volumes: Vec<_> = restored.map(|(volume, _)| volume.clone()).collect();
         volumes.retain(|volume| !volume.starts_with(SHARE) && !catalog.is_unbound(volume));
         volumes.retain(|volume| follows(catalog, node, volume));
-        steps.extend(tie(catalog, node, &volumes, via));
+        steps.extend(pin(catalog, node, &volumes, via));
         steps.extend(release(catalog, node, &volumes, via));
     }
     // A node without backups may have left the swarm and joined again.
@@ -30,18 +29,19 @@ pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
 }
 
 /// Lets the services of a new machine start, if it has their volumes after all, or if these do not matter.
-fn release(catalog: &Catalog, node: &NodeName, tied: &[String], via: &NodeName) -> Option<Step> {
+fn release(catalog: &Catalog, node: &NodeName, pinned: &[String], via: &NodeName) -> Option<Step> {
     let member = catalog.member(node).filter(|_| catalog.volumes.contains_key(node))?;
-    let labelled = Node(member).labels().pairs().filter_map(|(key, _)| labelled_volume(key));
-    let mut volumes: Vec<_> =
-        labelled.filter(|one| pins::place(member, one) == Some(Place::Lost) && !tied.contains(one)).collect();
+    let labelled = member.labels().pairs().filter_map(|(key, _)| labelled_volume(key));
+    let mut volumes: Vec<_> = labelled
+        .filter(|one| pins::place(member, one) == Some(Place::Lost) && !pinned.contains(one))
+        .collect();
     volumes.retain(|one| match catalog.whereabouts(one) {
         _ if !catalog.is_single(one) => catalog.copies(one).contains(node),
         Whereabouts::OnOtherNode(own) if own == *node => true,
         Whereabouts::Away(..) => false,
         _ => catalog.ready.contains(node) && catalog.may_be_lost(one),
     });
-    Hold::of(catalog, &volumes, via).label(Node(member), Some(Place::Here))
+    Hold::of(catalog, &volumes, via).label(member, Some(Place::Here))
 }
 
 /// Whether this node has the real copy or the only one, and all its services can follow it there.
@@ -63,24 +63,16 @@ fn follows(catalog: &Catalog, node: &NodeName, volume: &String) -> bool {
             |real| real == *node,
         )
         && hold.check_pins(|_| String::new()).is_ok()
-        && hold
-            .services
-            .iter()
-            .all(|one| hold.unpinned(Service(one)).is_empty() || Service(one).spec().replicas() <= Some(1))
+        && hold.services.iter().all(|one| hold.unpinned(one).is_empty() || one.spec().replicas() <= Some(1))
 }
 
-fn tie(catalog: &Catalog, node: &NodeName, volumes: &[String], via: &NodeName) -> Vec<Step> {
+fn pin(catalog: &Catalog, node: &NodeName, volumes: &[String], via: &NodeName) -> Vec<Step> {
     let Some(member) = catalog.member(node) else { return Vec::new() };
     let mut hold = Hold::of(catalog, volumes, via);
-    hold.services.retain(|service| !pins::runs_anywhere(Service(service).spec()));
+    hold.services.retain(|service| !pins::runs_anywhere(service.spec()));
     // A restored swarm has the labels of its own backup, and a volume may have moved since.
     let others = hold.labelled().into_iter().filter(|other| *other != member);
-    let label = hold.label(Node(member), Some(Place::Here));
+    let label = hold.label(member, Some(Place::Here));
     let begins = catalog.begin(node, volumes).filter(|_| label.is_some());
-    others
-        .map(|other| hold.relabel(Node(other), None))
-        .chain(begins)
-        .chain(label)
-        .chain(hold.pin(&[]))
-        .collect()
+    others.map(|other| hold.relabel(other, None)).chain(begins).chain(label).chain(hold.pin(&[])).collect()
 }

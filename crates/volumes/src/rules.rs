@@ -1,24 +1,22 @@
 //! Finds rules under `backup.volumes` that were meant for a volume of a stack, and miss it.
 
-use serde_json::Value;
-use skep_docker::{Service, Spec};
+use skep_docker::{Spec, SwarmSnapshot};
 use skep_inventory::backup::VolumeRule;
 use skep_inventory::model::Inventory;
 use skep_inventory::suggestion;
 use skep_plan::cluster::Finding;
 use skep_stack::local_files::data_of;
-use skep_stack::plan::Observed;
 
 /// The warnings for the services of one stack. A rule that is not like any of its volumes may be for another stack.
-pub fn warnings(specs: &[Value], swarm: &Observed, inventory: &Inventory) -> Vec<Finding> {
-    let all = || specs.iter().chain(swarm.services.iter().map(|service| Service(service).spec().0));
+pub fn warnings(specs: &[Spec], swarm: &SwarmSnapshot, inventory: &Inventory) -> Vec<Finding> {
+    let all = || specs.iter().chain(swarm.services.iter().map(|service| service.spec()));
     let own: Vec<_> = specs.iter().flat_map(data_of).collect();
     let rules = || inventory.backup.iter().flat_map(|backup| &backup.volumes);
     let free: Vec<_> =
         own.iter().filter(|own| rules().all(|(name, _)| name != *own)).map(String::as_str).collect();
     let warning = |(name, rule): (&String, &VolumeRule)| match rule {
         VolumeRule::BeforeIn { service, .. }
-            if own.contains(name) && all().all(|spec| Spec(spec).name() != service) =>
+            if own.contains(name) && all().all(|spec| spec.name() != service) =>
         {
             let message =
                 format!("the rule for {name} under `backup.volumes` names {service}, which is not a service");

@@ -7,10 +7,10 @@ use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, Zoned};
 use serde_json::Value;
 use skep_agent::backup::places::{GENERATION_TAG, IMAGE_TAG, volume_tag};
+use skep_docker::text;
 use skep_inventory::model::NodeName;
 use skep_plan::plan::backup::Chosen;
 use skep_stack::image::Image;
-use skep_stack::tasks::text;
 
 /// A good backup of a volume.
 #[derive(Debug, Clone, PartialEq, Eq)]

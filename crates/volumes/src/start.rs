@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
-use skep_docker::{Node, Service, Task};
+use skep_docker::{SwarmSnapshot, Task};
 use skep_inventory::model::NodeName;
 use skep_stack::converge::{ServiceWatcher, State};
-use skep_stack::plan::Observed;
 
 /// How long the swarm may take to make a new task.
 const REACTION: Duration = Duration::from_secs(5);
@@ -40,28 +38,28 @@ impl<'a> StartWatch<'a> {
     }
 
     /// Judges the swarm as it is after `elapsed`.
-    pub fn look(&mut self, observed: &Observed, elapsed: Duration) -> Start {
+    pub fn look(&mut self, swarm: &SwarmSnapshot, elapsed: Duration) -> Start {
         let no_task = Start::Waits("no task".to_owned());
-        let Some(service) = observed.service(self.service) else { return no_task };
-        let mut tasks = observed.tasks_of(service).filter(|task| Task(task).should_run()).peekable();
+        let Some(service) = swarm.service(self.service) else { return no_task };
+        let mut tasks = swarm.tasks_of(service).filter(|task| task.should_run()).peekable();
         if !self.was_restarted && tasks.peek().is_none() {
             self.was_restarted = elapsed >= REACTION;
             return if self.was_restarted { Start::NeedsRestart } else { no_task };
         }
 
-        let spec = Service(service).spec();
+        let spec = service.spec();
         if !self.watcher.is_for(spec) {
-            self.watcher = ServiceWatcher::for_new_tasks(spec.0.clone());
+            self.watcher = ServiceWatcher::for_new_tasks(spec.clone());
         }
-        let is_there = |task: &Value| {
-            observed.node_of(task).is_some_and(|node| Node(node).inventory_name() == Some(&self.node.0))
+        let is_there = |task: &Task| {
+            swarm.member_of(task).is_some_and(|node| node.inventory_name() == Some(&self.node.0))
         };
         let tasks = Vec::from_iter(tasks);
-        match self.watcher.look(service, observed, elapsed) {
+        match self.watcher.look(service, swarm, elapsed) {
             State::Failed { cause, .. } => Start::Fails(cause),
             State::Underway(health) => Start::Waits(health.reason),
             // Between two rejected tasks, a stopped update has none that speaks against it.
-            State::Resumable if !tasks.iter().any(|task| observed.runs(task)) => no_task,
+            State::Resumable if !tasks.iter().any(|task| swarm.runs(task)) => no_task,
             // A service that has finished has no task left.
             _ if tasks.is_empty() || tasks.iter().any(|task| is_there(task)) => Start::Runs,
             _ => Start::Waits("it runs on another node".to_owned()),

@@ -20,14 +20,14 @@ use super::Catalog;
 const NOW: u64 = 1_800_000_000;
 
 /// Three nodes without volumes.
-fn swarm() -> Catalog {
+pub(crate) fn swarm() -> Catalog {
     let mut catalog = Catalog { now: NOW, ..Catalog::default() };
     for node in ["n1", "n2", "n3"] {
         catalog.volumes.insert(node.into(), Vec::new());
         catalog.states.insert(node.into(), Default::default());
         catalog.ready.insert(node.into());
         let spec = json!({"Availability": "active", "Labels": {"skep.node": node}});
-        catalog.swarm.nodes.push(json!({"ID": node, "Spec": spec, "Status": {"State": "ready"}}));
+        catalog.swarm.members.push(json!({"ID": node, "Spec": spec, "Status": {"State": "ready"}}).into());
     }
     catalog
 }
@@ -38,13 +38,13 @@ fn database() -> Catalog {
 }
 
 impl Catalog {
-    fn has(mut self, node: &str, volume: &str) -> Self {
+    pub(crate) fn has(mut self, node: &str, volume: &str) -> Self {
         let volumes = self.volumes.entry(node.into()).or_default();
         volumes.push(Volume { name: volume.to_owned(), ..Volume::default() });
         self
     }
 
-    fn backup(mut self, node: &str, volume: &str, presence: Presence) -> Self {
+    pub(crate) fn backup(mut self, node: &str, volume: &str, presence: Presence) -> Self {
         let backup = Some(Snapshot { time: NOW - 5 * 3600, ..Snapshot::default() });
         let state = self.states.entry(node.into()).or_default();
         state.volumes.insert(volume.to_owned(), Entry { presence, backup, ..Entry::default() });
@@ -56,7 +56,7 @@ impl Catalog {
             volumes.iter().map(|volume| json!({"Type": "volume", "Source": volume})).collect();
         let task = json!({"ContainerSpec": {"Image": "db:16", "Mounts": mounts}});
         let spec = json!({"Name": name, "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": task});
-        self.swarm.services.push(json!({"ID": name, "Spec": spec}));
+        self.swarm.services.push(json!({"ID": name, "Spec": spec}).into());
         self
     }
 
@@ -64,8 +64,8 @@ impl Catalog {
     fn runs(mut self, service: &str, node: &str) -> Self {
         let task = json!({"ID": format!("{service}-{node}"), "ServiceID": service, "NodeID": node,
                           "DesiredState": "running", "Status": {"State": "running"}});
-        self.swarm.tasks.push(task);
-        let spec = self.swarm.service(service).unwrap()["Spec"].to_string();
+        self.swarm.tasks.push(task.into());
+        let spec = self.swarm.service(service).unwrap().json()["Spec"].to_string();
         let volumes = self.volumes.get_mut(&node.into()).unwrap().iter_mut();
         for volume in volumes.filter(|volume| spec.contains(&format!("\"{}\"", volume.name))) {
             volume.users.push(container(Some(service)));
@@ -81,24 +81,24 @@ impl Catalog {
     }
 
     fn change(mut self, change: impl FnOnce(&mut Value)) -> Self {
-        change(&mut self.swarm.services[0]["Spec"]);
+        self.swarm.services[0].edit(|json| change(&mut json["Spec"]));
         self
     }
 
     fn pinned(self) -> Self {
-        self.change(|spec| _ = pins::add(spec, &["data".to_owned()]))
+        self.change(|spec| _ = pins::add(skep_docker::Spec::of_mut(spec), &["data".to_owned()]))
     }
 
     fn node(mut self, node: &str, change: impl FnOnce(&mut Value)) -> Self {
-        change(self.swarm.nodes.iter_mut().find(|member| member["ID"] == node).unwrap());
+        self.swarm.members.iter_mut().find(|member| member.id() == node).unwrap().edit(change);
         self
     }
 
-    fn label(self, node: &str, value: &str) -> Self {
+    pub(crate) fn label(self, node: &str, value: &str) -> Self {
         self.node(node, |member| member["Spec"]["Labels"]["skep.volume.data"] = value.into())
     }
 
-    fn off(mut self, node: &str) -> Self {
+    pub(crate) fn off(mut self, node: &str) -> Self {
         self.volumes.remove(&node.into());
         self.ready.remove(&NodeName::from(node));
         self.node(node, |member| member["Status"]["State"] = "down".into())

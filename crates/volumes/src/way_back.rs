@@ -1,12 +1,12 @@
 //! The words for data that are not where their service needs them, and the command that brings them back.
 
 use skep_base::words::{list, typed_word};
+use skep_docker::Member;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::hardware::of_disk;
 use skep_plan::cluster::volume_backups::age;
 use skep_plan::cluster::volume_labels::Place;
-use skep_stack::tasks::{is_down, node_name, takes_tasks};
 
 use super::copies::how_to_choose;
 use super::{Catalog, Whereabouts, new_place};
@@ -22,10 +22,10 @@ impl Catalog {
     /// None if the data are on their node, or a restore is about to bring them there.
     pub(super) fn absence(&self, volume: &str) -> Option<Absence> {
         let (word, home, labelled) = (typed_word(volume), self.home(volume), self.labelled(volume));
-        if labelled.iter().any(|(member, place)| *place == Place::Restoring && !is_down(member)) {
+        if labelled.iter().any(|(member, place)| *place == Place::Restoring && !member.is_down()) {
             return None;
         }
-        let on_member = |node: &NodeName| self.member(node).is_some_and(|member| !is_down(member));
+        let on_member = |node: &NodeName| self.member(node).is_some_and(|member| !member.is_down());
         let (awaited, help) = match self.whereabouts(volume) {
             Whereabouts::OnItsNode(node) if on_member(&node) => return None,
             Whereabouts::OnItsNode(node) | Whereabouts::OnOtherNode(node) if !on_member(&node) => {
@@ -83,7 +83,7 @@ impl Catalog {
     /// The same as a finding, if a service needs the volume.
     pub(super) fn missed(&self, volume: &str) -> Option<Finding> {
         let Absence { awaited, help } = self.absence(volume).filter(|_| self.is_followed(volume))?;
-        let services = Vec::from_iter(self.services(volume).into_iter().map(skep_docker::name));
+        let services = Vec::from_iter(self.services(volume).into_iter().map(skep_docker::Service::name));
         let verb = if services.len() == 1 { "waits" } else { "wait" };
         Some(Finding::new(
             self.home(volume).as_slice(),
@@ -94,12 +94,13 @@ impl Catalog {
 
     /// A node that can run the services of a volume.
     pub(super) fn other_node(&self, volume: &str, but: Option<&NodeName>) -> String {
-        let users =
-            Vec::from_iter(self.services(volume).into_iter().map(|it| skep_docker::Service(it).spec().0));
-        let fits = self.swarm.nodes.iter().filter(|member| {
-            takes_tasks(member) && new_place::allows(skep_docker::Node(member), users.iter().copied())
-        });
-        let names = fits.map(node_name).filter(|name| but.is_none_or(|but| but.0 != *name));
+        let users = Vec::from_iter(self.services(volume).into_iter().map(|it| it.spec()));
+        let fits = self
+            .swarm
+            .members
+            .iter()
+            .filter(|member| member.takes_tasks() && new_place::allows(member, users.iter().copied()));
+        let names = fits.map(Member::name).filter(|name| but.is_none_or(|but| but.0 != *name));
         names
             .min_by_key(|name| (self.layout.missing_disk(volume, name).is_some(), *name))
             .unwrap_or("NODE")

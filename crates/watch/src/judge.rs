@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use skep_agent::host::Fault;
-use skep_docker::Service;
+use skep_docker::SwarmSnapshot;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::health::{FindingKind, Health};
 use skep_plan::cluster::{
-    BACKUP_LABEL, Finding, Severity, View, hardware, open_hosts, restoring, volume_labels,
+    BACKUP_LABEL, ClusterView, Finding, Severity, hardware, open_hosts, restoring, volume_labels,
 };
 use skep_plan::plan::{self, firewall};
 use skep_stack::health::Condition;
 use skep_stack::ledger::Ledger;
-use skep_stack::plan::{Observed, of_stack};
+use skep_stack::plan::of_stack;
 use skep_stack::troubles::Troubles;
 
 pub use {data::doubled, nodes::certificate};
@@ -32,7 +32,7 @@ pub struct LookInput<'a> {
     /// When the hosts answered.
     pub at: Timestamp,
     /// The inventory and the facts.
-    pub view: &'a View<'a>,
+    pub view: &'a ClusterView<'a>,
     /// The members and the quorum, from the same facts.
     pub health: &'a Health,
     /// The nodes that should answer, and do not.
@@ -40,7 +40,7 @@ pub struct LookInput<'a> {
     /// Has read the same facts before.
     pub meter: &'a Meter,
     /// The services, or why a manager did not list them. None if there is no manager to ask.
-    pub running: Option<&'a Result<Observed, Finding>>,
+    pub running: Option<&'a Result<SwarmSnapshot, Finding>>,
     /// Empty if `skep serve` does not run.
     pub ledger: &'a Ledger,
 }
@@ -48,8 +48,8 @@ pub struct LookInput<'a> {
 /// The problems, causes first.
 pub fn judge(input: &LookInput<'_>) -> Look {
     let LookInput { view, meter, .. } = input;
-    let observed = input.running.and_then(|running| running.as_ref().ok());
-    let troubles = observed.iter().flat_map(|all| all.services.iter().map(|one| Troubles::of(one, all)));
+    let swarm = input.running.and_then(|running| running.as_ref().ok());
+    let troubles = swarm.iter().flat_map(|all| all.services.iter().map(|one| Troubles::of(one, all)));
     let troubles: Vec<_> = troubles.collect();
     let mut problems: Vec<_> =
         input.health.differences(view).into_iter().map(|one| of_swarm(input, one)).collect();
@@ -57,14 +57,13 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
     problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
     problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
-    observed.iter().for_each(|observed| data::add(&mut problems, input, observed));
-    problems.extend(
-        observed.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(Service(one), view)),
-    );
+    swarm.iter().for_each(|swarm| data::add(&mut problems, input, swarm));
+    problems
+        .extend(swarm.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
     problems.extend(services::of_serve(view, input.ledger, input.at));
-    observed.iter().for_each(|observed| services::compare_with_commit(&mut problems, input.ledger, observed));
+    swarm.iter().for_each(|swarm| services::compare_with_commit(&mut problems, input.ledger, swarm));
     problems.extend(old_backup(view, input.at));
-    problems.extend(floating(view, observed));
+    problems.extend(floating(view, swarm));
     problems.extend(
         hardware::of_devices(view).map(|finding| {
             Problem::new(ProblemKind::Differs, Subject::Node(finding.nodes[0].clone()), finding)
@@ -82,7 +81,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     }));
     let busy = busy(view, &troubles);
     let missing =
-        observed.filter(|_| busy.nodes.is_empty()).into_iter().flat_map(|all| missing_stacks(view, all));
+        swarm.filter(|_| busy.nodes.is_empty()).into_iter().flat_map(|all| missing_stacks(view, all));
     problems.extend(missing.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
     let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
     problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
@@ -106,7 +105,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     Look {
         at: input.at,
         problems,
-        is_complete: observed.is_some(),
+        is_complete: swarm.is_some(),
         unread: names.filter(|name| meter.usage(name).is_none()).collect(),
         busy,
     }
@@ -130,38 +129,42 @@ fn of_swarm(
 }
 
 /// A run locks all nodes, because it may drain or restart any of them, and so move any service.
-fn busy(view: &View<'_>, troubles: &[Troubles]) -> Busy {
+fn busy(view: &ClusterView<'_>, troubles: &[Troubles]) -> Busy {
     let runs =
         view.hosts.values().any(|host| host.facts.usage.as_ref().is_some_and(|usage| usage.run.is_some()));
     // An update whose tasks fail, or that waits for a node, may never end.
-    let changing =
-        troubles.iter().filter(|one| runs || (one.is_updating && one.health.condition < Condition::Stopped));
+    let changing = troubles
+        .iter()
+        .filter(|one| runs || (one.is_updating && one.assessment.health.condition < Condition::Stopped));
     Busy {
         nodes: view.inventory.nodes.iter().filter(|_| runs).map(|node| node.name.clone()).collect(),
-        services: changing.map(|one| one.health.service.clone()).collect(),
+        services: changing.map(|one| one.assessment.health.service.clone()).collect(),
     }
 }
 
 /// When the newest backup of the swarm was made.
-pub fn backup(view: &View<'_>) -> Option<Timestamp> {
+pub fn backup(view: &ClusterView<'_>) -> Option<Timestamp> {
     view.membership().ours.as_ref()?.cluster.labels.get(BACKUP_LABEL)?.parse().ok()
 }
 
 /// The stacks of the inventory that have no service in the swarm.
-fn missing_stacks<'a>(view: &'a View<'_>, observed: &'a Observed) -> impl Iterator<Item = Finding> + 'a {
+fn missing_stacks<'a>(
+    view: &'a ClusterView<'_>,
+    swarm: &'a SwarmSnapshot,
+) -> impl Iterator<Item = Finding> + 'a {
     let stacks = view.inventory.stacks.iter();
-    stacks.filter(|stack| of_stack(&observed.services, &stack.name).next().is_none()).map(|stack| {
+    stacks.filter(|stack| of_stack(&swarm.services, &stack.name).next().is_none()).map(|stack| {
         Finding::warning(format!("the stack {} is in the inventory, but does not run", stack.name))
             .remedy("`skep up` deploys it; if it should not run, take it out of `stacks`")
     })
 }
 
 /// One problem for all addresses, because a kind and a subject identify it.
-fn floating(view: &View<'_>, observed: Option<&Observed>) -> Option<Problem> {
+fn floating(view: &ClusterView<'_>, swarm: Option<&SwarmSnapshot>) -> Option<Problem> {
     let awaits_deployment = |port: u16| {
-        observed.is_some_and(|observed| {
-            let mut ports = observed.services.iter().flat_map(|service| Service(service).spec().ports());
-            ports.all(|own| own.number != u64::from(port)) && missing_stacks(view, observed).next().is_some()
+        swarm.is_some_and(|swarm| {
+            let mut ports = swarm.services.iter().flat_map(|service| service.spec().ports());
+            ports.all(|own| own.number != u64::from(port)) && missing_stacks(view, swarm).next().is_some()
         })
     };
     let all = skep_plan::cluster::floating::findings_with(view, &awaits_deployment).into_iter();
@@ -170,7 +173,7 @@ fn floating(view: &View<'_>, observed: Option<&Observed>) -> Option<Problem> {
     Some(Problem::new(ProblemKind::FloatingAddress, Subject::Swarm, finding))
 }
 
-fn old_backup(view: &View<'_>, now: Timestamp) -> Option<Problem> {
+fn old_backup(view: &ClusterView<'_>, now: Timestamp) -> Option<Problem> {
     let age = Some(now.duration_since(backup(view)?)).filter(|age| *age > OLD_BACKUP)?;
     let message = format!("the newest backup of the swarm is {} days old", age.as_hours() / 24);
     let finding = Finding::warning(message).remedy("run `skep swarm backup`");

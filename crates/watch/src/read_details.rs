@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-use skep_docker::{Rollback, Service, Task, UpdateState, id};
+use skep_docker::{Rollback, Service, SwarmSnapshot, UpdateState};
 use skep_inventory::model::NodeName;
 use skep_stack::compare::{COMMIT, Change, compare_services};
 use skep_stack::health::Condition;
 use skep_stack::image::{Image, without_digest};
-use skep_stack::plan::Observed;
-use skep_stack::tasks::{name, node_name, should_run, state, task_name};
+use skep_stack::tasks::task_name;
 
 use super::Meter;
 use super::details::{Deployment, ServiceDetails, TaskDetails};
@@ -20,33 +18,42 @@ const DEPLOYMENTS: usize = 15;
 const HARMLESS: [&str; 3] = ["deploy.replicas", "deploy.resources.", "ports"];
 
 /// The tasks that run or start on each node.
-pub fn tasks(observed: &Observed, meter: &Meter) -> BTreeMap<NodeName, Vec<TaskDetails>> {
-    let names: BTreeMap<_, _> = observed.services.iter().map(|one| (id(one), name(one))).collect();
+pub fn tasks(swarm: &SwarmSnapshot, meter: &Meter) -> BTreeMap<NodeName, Vec<TaskDetails>> {
+    let names: BTreeMap<_, _> = swarm.services.iter().map(|one| (one.id(), one.name())).collect();
     let mut all: BTreeMap<NodeName, Vec<TaskDetails>> = BTreeMap::new();
-    for task in observed.tasks.iter().filter(|task| should_run(task) && observed.is_alive(task)) {
-        let Some((node, service)) = observed.node_of(task).zip(names.get(Task(task).service_id())) else {
+    for task in swarm.tasks.iter().filter(|task| task.should_run() && swarm.is_alive(task)) {
+        let Some((node, service)) = swarm.member_of(task).zip(names.get(task.service_id())) else {
             continue;
         };
-        let node = NodeName::from(node_name(node));
-        let used = meter.container(&node, Task(task).container_id().unwrap_or_default());
+        let node = NodeName::from(node.name());
+        let used = meter.container(&node, task.container_id().unwrap_or_default());
         let (memory, processor) = used.unwrap_or_default();
-        let (name, state) = (task_name(service, task), state(task).to_owned());
+        let (name, state) = (task_name(service, task), task.state().to_owned());
         let is_uncounted = used.is_some() && memory.is_none();
-        all.entry(node).or_default().push(TaskDetails { name, state, memory, is_uncounted, processor });
+        all.entry(node).or_default().push(TaskDetails {
+            name,
+            state: state.to_string(),
+            memory,
+            is_uncounted,
+            processor,
+        });
     }
     all.values_mut().for_each(|tasks| tasks.sort_by(|one, other| one.name.cmp(&other.name)));
     all
 }
 
 /// `newest` has the newest digest of some images, by their name with the tag.
-pub fn services(observed: &Observed, newest: &BTreeMap<String, String>) -> BTreeMap<String, ServiceDetails> {
-    let details = |service: &Value| {
-        let (image, digest) = tag_and_digest(Service(service).spec().image());
+pub fn services(
+    swarm: &SwarmSnapshot,
+    newest: &BTreeMap<String, String>,
+) -> BTreeMap<String, ServiceDetails> {
+    let details = |service: &Service| {
+        let (image, digest) = tag_and_digest(service.spec().image());
         let newer_image =
             newest.get(&image).filter(|newest| digest.is_some_and(|own| own != **newest)).cloned();
-        (name(service).to_owned(), ServiceDetails { image, newer_image })
+        (service.name().to_owned(), ServiceDetails { image, newer_image })
     };
-    observed.services.iter().map(details).collect()
+    swarm.services.iter().map(details).collect()
 }
 
 fn tag_and_digest(name: &str) -> (String, Option<String>) {
@@ -55,18 +62,17 @@ fn tag_and_digest(name: &str) -> (String, Option<String>) {
 }
 
 /// The last change of each service, the newest first. The swarm keeps no earlier ones.
-pub fn deployments(observed: &Observed) -> Vec<Deployment> {
-    let began = |service: Service<'_>| {
+pub fn deployments(swarm: &SwarmSnapshot) -> Vec<Deployment> {
+    let began = |service: &Service| {
         service.update_began().unwrap_or(if service.previous().is_some() {
             service.updated()
         } else {
             service.created()
         })
     };
-    let mut services: Vec<_> =
-        observed.services.iter().map(Service).map(|service| (began(service), service)).collect();
+    let mut services: Vec<_> = swarm.services.iter().map(|service| (began(service), service)).collect();
     services.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
-    let deployment = |(at, service): (_, Service<'_>)| {
+    let deployment = |(at, service): (_, &Service)| {
         let (spec, before) = (service.spec(), service.previous());
         let (condition, result) = match (service.rollback(), service.update()) {
             (Some(Rollback::Underway), _) => (Condition::Starting, "rolling back"),
@@ -76,7 +82,7 @@ pub fn deployments(observed: &Observed) -> Vec<Deployment> {
             (Some(_), _) => (Condition::Finished, "created"),
             (None, _) => (Condition::Finished, "updated"),
         };
-        let changes = before.map(|before| compare_services(before.0, spec.0, &BTreeMap::new()).changes);
+        let changes = before.map(|before| compare_services(before, spec, &BTreeMap::new()).changes);
         let differences = changes.iter().flatten().filter_map(difference).collect();
         // After a rollback, the service has the label of the last good commit again.
         let deployed = if condition == Condition::Failed { before } else { Some(spec) };
@@ -124,7 +130,10 @@ mod tests {
             "UpdateStatus": {"State": "completed", "StartedAt": "2026-03-02T10:00:00Z"},
         });
         let created = json!({"Spec": {"Name": "db"}, "CreatedAt": "2026-03-01T10:00:00Z"});
-        let all = deployments(&Observed { services: vec![created, updated], ..Observed::default() });
+        let all = deployments(&SwarmSnapshot {
+            services: vec![created.into(), updated.into()],
+            ..SwarmSnapshot::default()
+        });
         assert_eq!(
             (all[0].result, all[0].commit.as_deref(), all[1].result),
             ("updated", Some("3a"), "created")
@@ -147,11 +156,11 @@ mod tests {
         let service = |name, image| json!({"Spec": {"Name": name, "TaskTemplate": {"ContainerSpec": {"Image": image}}}});
         let all =
             [("a", "app:1@sha256:old"), ("b", "app:1@sha256:new"), ("c", "app:1"), ("d", "app:2@sha256:old")];
-        let observed = Observed {
-            services: all.map(|(name, image)| service(name, image)).into(),
-            ..Observed::default()
+        let swarm = SwarmSnapshot {
+            services: all.map(|(name, image)| service(name, image)).map(Into::into).into(),
+            ..SwarmSnapshot::default()
         };
-        let details = services(&observed, &[("app:1".to_owned(), "sha256:new".to_owned())].into());
+        let details = services(&swarm, &[("app:1".to_owned(), "sha256:new".to_owned())].into());
         let newer = details.values().map(|service| service.newer_image.is_some());
         assert_eq!(
             (Vec::from_iter(newer), details["a"].image.as_str()),

@@ -38,7 +38,7 @@ pub(super) async fn run(common: &Common) -> Result<u8, Failure> {
         choices(common, &Default::default()),
         Command::Status,
     )?);
-    let answers = flow.on_nodes(|node| flow.run.choices.includes(node), read).await;
+    let answers = flow.connections().on_nodes(|node| flow.run.choices.includes(node), read).await;
     let (printer, mut code) = (common.printer(), exit::OK);
     for (node, answer) in answers {
         match answer {
@@ -63,7 +63,7 @@ pub(super) async fn run(common: &Common) -> Result<u8, Failure> {
             }
         }
     }
-    flow.leave().await;
+    flow.connections().leave().await;
     Ok(code)
 }
 

@@ -6,11 +6,12 @@ use jiff::Timestamp;
 use serde_json::json;
 use skep_agent::host::Fault;
 use skep_base::words::rough_time;
+use skep_docker::SwarmSnapshot;
 use skep_exec::apply::ledger;
 use skep_exec::apply::stack::Manager;
+use skep_stack::health::Assessment;
 use skep_stack::health::ServiceHealth;
 use skep_stack::ledger::{ImageState, Ledger, Standing};
-use skep_stack::plan::Observed;
 use skep_view::report::{Cell, Surface, Table, Tone};
 
 use super::{Sessions, shown};
@@ -31,7 +32,7 @@ fn line(about: impl ToString, tone: Tone, text: impl Into<String>) -> StatusLine
 
 pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> {
     let (mut lines, mut instances, mut ledger) = (Vec::new(), BTreeMap::new(), None);
-    let (mut swarm, mut head) = (Observed::default(), None);
+    let (mut swarm, mut head) = (SwarmSnapshot::default(), None);
     let follows = run.inventory.serve.as_ref().is_some_and(|serve| serve.policy.repository.is_some());
     super::reached(sessions)?;
     for (node, session) in sessions {
@@ -41,7 +42,7 @@ pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failu
         };
         if let Some(session) = session.as_ref().ok().filter(|_| ledger.is_none()) {
             let manager = Manager::new(session);
-            if let Ok(running) = manager.running().await {
+            if let Ok(running) = manager.task_snapshot().await {
                 (swarm, ledger) = (running, ledger::read(manager.api()).await.ok());
             }
         }
@@ -132,7 +133,7 @@ fn about_head(head: &Result<(u8, String), Fault>, ledger: &Ledger) -> Option<Sta
     }
 }
 
-fn about_ledger(ledger: &Ledger, swarm: &Observed) -> Vec<StatusLine> {
+fn about_ledger(ledger: &Ledger, swarm: &SwarmSnapshot) -> Vec<StatusLine> {
     let mut lines =
         Vec::from_iter(ledger.lease.iter().map(|(node, _)| line(node, Tone::Accent, "is deploying")));
     if let Some((commit, (outcome, runs))) = ledger.commit.as_ref().zip(ledger.outcome(swarm)) {
@@ -155,8 +156,10 @@ fn about_ledger(ledger: &Ledger, swarm: &Observed) -> Vec<StatusLine> {
         lines.extend(all.map(|(part, standing)| line(part, tone(standing), standing.to_string())));
     }
     let is_served = |health: &ServiceHealth| ledger.record(&health.service).is_some();
-    for health in
-        ServiceHealth::of_all(swarm).into_iter().filter(|health| is_served(health) && !health.is_well())
+    for health in Assessment::of_all(swarm)
+        .into_iter()
+        .map(|it| it.health)
+        .filter(|health| is_served(health) && !health.is_well())
     {
         lines.push(line(&health.service, Tone::Warn, health.summary()));
     }

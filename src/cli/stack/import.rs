@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use skep_base::words::typed_word;
-use skep_docker::Service;
+use skep_docker::SwarmSnapshot;
 use skep_event::Command;
 use skep_import::stack::project::{Project, plain_name};
 use skep_inventory::Inventory;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_stack::plan::{Observed, of_stack};
+use skep_stack::plan::of_stack;
 use skep_view::report::{Level, Table, finding};
 use skep_volumes::renames::outside;
 
@@ -68,8 +68,9 @@ async fn show_unknown(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLs)?;
     let (flow, _, swarm) = Workflow::on_swarm(run).await?;
-    let (engines, faults) = containers::read(&flow, |node| flow.run.choices.includes(node), None).await;
-    flow.leave().await;
+    let (engines, faults) =
+        containers::read(flow.connections(), |node| flow.run.choices.includes(node), None).await;
+    flow.connections().leave().await;
     let mut projects = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(&inventory)));
     let replaced = Replaced::read(&inventory, &swarm);
     projects.retain(|it| replaced.stack_of(it).is_none());
@@ -101,12 +102,12 @@ async fn show_unknown(common: &Common) -> Result<u8, Failure> {
     Ok(exit::OK)
 }
 
-fn rows<'a>(stacks: &[&'a str], swarm: &'a Observed, projects: &'a [Project<'_>]) -> Vec<Row<'a>> {
+fn rows<'a>(stacks: &[&'a str], swarm: &'a SwarmSnapshot, projects: &'a [Project<'_>]) -> Vec<Row<'a>> {
     let of_services = |stack, mut services: Vec<&'a str>| {
         services.sort_unstable();
         Row { stack, services, ..Row::default() }
     };
-    let names = |stack| of_stack(&swarm.services, stack).map(|one| Service(one).spec().name()).collect();
+    let names = |stack| of_stack(&swarm.services, stack).map(|one| one.spec().name()).collect();
     let mut rows = Vec::from_iter(stacks.iter().map(|stack| of_services(Some(*stack), names(stack))));
     rows.extend(Some(of_services(None, lone_services(swarm))).filter(|row| !row.services.is_empty()));
     rows.extend(projects.iter().map(|project| Row {

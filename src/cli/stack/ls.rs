@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use serde::Serialize;
 use skep_event::Command;
+use skep_stack::health::Assessment;
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_view::report::{Cell, Level, Table, Tone, finding};
 
@@ -44,7 +45,7 @@ pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> 
         outdated::find(&manager, Some(&session), &observed).await
     };
     session.finish().await;
-    let mut services = ServiceHealth::of_all(&observed);
+    let mut services: Vec<_> = Assessment::of_all(&observed).into_iter().map(|it| it.health).collect();
     services.sort_by(|one, other| one.stack.cmp(&other.stack));
     let rows: Vec<_> = services
         .chunk_by(|one, other| one.stack == other.stack)

@@ -1,12 +1,12 @@
 //! `skep stack ps`: lists the tasks of a stack.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use skep_base::words::rough_time;
-use skep_docker::{Node, Service, Task};
+use skep_docker::{Member, Service, Task, TaskState};
 use skep_event::Command;
 use skep_stack::image::without_digest;
 use skep_stack::plan::of_stack;
-use skep_stack::tasks::{cause, has_ended, is_down, name, task_name};
+use skep_stack::tasks::{cause, task_name};
 use skep_view::report::{Cell, Table, Tone};
 
 use crate::run::failure::Failure;
@@ -22,45 +22,42 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     session.finish().await;
     let mut tasks: Vec<_> =
         of_stack(&observed.services, stack).flat_map(|service| observed.tasks_of(service)).collect();
-    let name_of = |task: &Value| {
-        task_name(
-            observed.services.iter().find(|service| Service(service).has(Task(task))).map_or("?", name),
-            task,
-        )
+    let name_of = |task: &Task| {
+        task_name(observed.services.iter().find(|service| service.has(task)).map_or("?", Service::name), task)
     };
-    let node_of = |task: &Value| observed.node_of(task).map_or("", |node| Node(node).hostname());
+    let node_of = |task: &Task| observed.member_of(task).map_or("", |node| node.hostname());
     tasks.sort_by_key(|task| {
-        let made = Task(task).created();
+        let made = task.created();
         (name_of(task), node_of(task), std::cmp::Reverse(made))
     });
     let printer = common.printer();
     let mut table = Table::new(&["task", "node", "state", "since", "image", "error"]);
     for task in &tasks {
-        let state = Task(task).state();
-        let is_lost = !has_ended(task) && observed.node_of(task).is_some_and(is_down);
-        let error = match Task(task).error().is_some() {
+        let state = task.state();
+        let is_lost = !task.has_ended() && observed.member_of(task).is_some_and(Member::is_down);
+        let error = match task.error().is_some() {
             true => cause(task),
             false if is_lost => "its node is down".to_owned(),
             false => String::new(),
         };
-        let image = &without_digest(Task(task).template().image());
-        let (since, desired) = (Task(task).since_text(), Task(task).desired_state());
+        let image = &without_digest(task.template().image());
+        let (since, desired) = (task.since_text(), task.desired_state());
         if printer.json() {
-            let task = json!({ "task": name_of(task), "id": Task(task).id(), "node": node_of(task), "state": state, "desired": desired, "since": since, "image": image, "error": error });
+            let task = json!({ "task": name_of(task), "id": task.id(), "node": node_of(task), "state": state.as_str(), "desired": desired.as_str(), "since": since, "image": image, "error": error });
             printer.result(&task.to_string());
             continue;
         }
         let tone = match (state, desired) {
             _ if is_lost => Tone::Bad,
-            ("running" | "complete", _) => Tone::Good,
-            ("failed" | "rejected", _) if !Task(task).is_evicted() => Tone::Bad,
-            (_, "shutdown" | "remove") => Tone::Dim,
+            (TaskState::Running | TaskState::Complete, _) => Tone::Good,
+            (TaskState::Failed | TaskState::Rejected, _) if !task.is_evicted() => Tone::Bad,
+            (_, TaskState::Shutdown | TaskState::Remove) => Tone::Dim,
             _ => Tone::Warn,
         };
         table.row(vec![
             name_of(task).into(),
             node_of(task).into(),
-            Cell::new(state, tone),
+            Cell::new(state.as_str(), tone),
             ago(since).into(),
             image.into(),
             error.into(),

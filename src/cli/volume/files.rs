@@ -19,6 +19,7 @@ use skep_volumes::snapshots::Listed;
 use tokio::io::AsyncWriteExt;
 
 use super::WhichBackup;
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::options::Common;
@@ -52,7 +53,8 @@ pub(super) async fn run(
     let done = async {
         let failure = |refusal: Finding| Failure::failed(&refusal.message).help(refusal.help());
         let (of, names) = (which.of.clone().map(NodeName), &[volume.to_owned()]);
-        let catalog = catalog::read_for(&flow, &Wanted { names, target, ..Wanted::default() }).await;
+        let catalog =
+            catalog::read_for(flow.connections(), &Wanted { names, target, ..Wanted::default() }).await;
         let volume = catalog.data_name(volume);
         let path = path
             .strip_prefix(&volume)
@@ -62,11 +64,11 @@ pub(super) async fn run(
             source_of(&catalog, &Restore { of, ..Restore::default() }, &volume, None).map_err(failure)?;
         let (route, moment) =
             (Route { volume, on: of.clone(), of }, which.from.as_ref().map(|(_, moment)| moment));
-        let backup = Backups::new(&flow, &catalog, target)
+        let backup = Backups::new(flow.connections(), &catalog, target)
             .choose(&route, moment, which.of.is_some())
             .await
             .map_err(failure)?;
-        let files = restore::files(&flow, &backup, path).await.map_err(failure)?;
+        let files = restore::files(flow.connections(), &backup, path).await.map_err(failure)?;
         common.printer().note(&format!(
             "{} as it was on {} at {} ({} old)",
             route.volume,
@@ -83,12 +85,12 @@ pub(super) async fn run(
                 let name = Path::new(if path.is_empty() { route.volume.as_str() } else { path })
                     .file_name()
                     .unwrap_or_default();
-                write(&flow, &backup, &files[0], &output.unwrap_or_else(|| name.into())).await
+                write(flow.connections(), &backup, &files[0], &output.unwrap_or_else(|| name.into())).await
             }
         }
     };
     let done = done.await;
-    flow.run.leave(&flow.observation.sessions).await;
+    flow.run.leave(&flow.fleet.sessions).await;
     done.map(|()| exit::OK)
 }
 
@@ -120,7 +122,12 @@ fn list(files: &[Value], top: &str, printer: &Printer) {
 }
 
 /// The output appears only when it is whole, and never replaces anything.
-async fn write(flow: &Workflow<'_>, backup: &Listed, file: &Value, output: &Path) -> Result<(), Failure> {
+async fn write(
+    connections: Connections<'_>,
+    backup: &Listed,
+    file: &Value,
+    output: &Path,
+) -> Result<(), Failure> {
     if output.symlink_metadata().is_ok() {
         return Err(Failure::usage(format!("{} exists already", output.display()))
             .help("name a new file or folder with `-o`"));
@@ -139,7 +146,7 @@ async fn write(flow: &Workflow<'_>, backup: &Listed, file: &Value, output: &Path
         .open(&whole)
         .await
         .map_err(unwritten)?;
-    if let Some((reader, repository)) = catalog::reader(flow).zip(backup.repository.as_ref()) {
+    if let Some((reader, repository)) = catalog::reader(connections).zip(backup.repository.as_ref()) {
         write_part(reader, repository, &backup.id, path, &mut fetched).await?;
     }
     fetched.flush().await.map_err(unwritten)?;
@@ -152,6 +159,6 @@ async fn write(flow: &Workflow<'_>, backup: &Listed, file: &Value, output: &Path
         fs::create_dir_all(&whole).map_err(unwritten)?;
     }
     fs::rename(&whole, output).map_err(unwritten)?;
-    flow.run.common.printer().result(&output.display().to_string());
+    connections.run.common.printer().result(&output.display().to_string());
     Ok(())
 }

@@ -6,7 +6,6 @@ use serde_json::json;
 use skep_agent::backup::Snapshot;
 use skep_agent::backup::folders::is_folder;
 use skep_base::words::{list, shortened, small_size};
-use skep_docker::Service;
 use skep_event::Command;
 use skep_exec::apply::backup::counted;
 use skep_inventory::model::NodeName;
@@ -19,6 +18,7 @@ use skep_volumes::snapshots::Listed;
 use skep_volumes::{Catalog, Repositories, vanished};
 
 use super::WhichBackup;
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
@@ -34,23 +34,23 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
     let flow = Workflow::open(run, false).await?;
     let (names, sizes) =
         (&Vec::from_iter(volume.map(str::to_owned)), if volume.is_some() { Sizes::No } else { Sizes::Yes });
-    let mut catalog = catalog::read_for(&flow, &Wanted { sizes, names, target, ..Wanted::default() }).await;
+    let mut catalog =
+        catalog::read_for(flow.connections(), &Wanted { sizes, names, target, ..Wanted::default() }).await;
     let listed = match volume {
-        Some(volume) => backups(&flow, &catalog, &catalog.data_name(volume), target).await,
+        Some(volume) => backups(flow.connections(), &catalog, &catalog.data_name(volume), target).await,
         None => {
             let nodes: Vec<_> = flow.view().chosen().map(|node| node.name.clone()).collect();
-            catalog::confirm_backups(&flow, &mut catalog, &nodes, target).await;
-            volumes(&flow, &catalog);
+            catalog::confirm_backups(flow.connections(), &mut catalog, &nodes, target).await;
+            volumes(flow.connections(), &catalog);
             Ok(())
         }
     };
-    flow.run.leave(&flow.observation.sessions).await;
+    flow.run.leave(&flow.fleet.sessions).await;
     listed?;
     let (printer, mut code) = (common.printer(), exit::OK);
     for node in flow.view().chosen().map(|node| &node.name).filter(|node| !catalog.volumes.contains_key(node))
     {
-        let why =
-            flow.observation.unreachable.get(node).map_or("its engine does not answer", |fault| &fault.cause);
+        let why = flow.fleet.unreachable.get(node).map_or("its engine does not answer", |fault| &fault.cause);
         let unknown = Finding::of(
             node,
             format!("the volumes of {node} cannot be listed: {why}"),
@@ -62,10 +62,10 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
     Ok(code)
 }
 
-fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
-    let (printer, mut rows) = (flow.run.common.printer(), rows(catalog));
-    rows.retain(|row| flow.run.choices.includes(&row.node));
-    let inventory = flow.run.inventory;
+fn volumes(connections: Connections<'_>, catalog: &Catalog) {
+    let (printer, mut rows) = (connections.run.common.printer(), rows(catalog));
+    rows.retain(|row| connections.run.choices.includes(&row.node));
+    let inventory = connections.run.inventory;
     // Shares and placed files are not data of a service.
     rows.retain(|row| {
         !is_folder(&row.volume)
@@ -81,12 +81,12 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
     if rows.is_empty() {
         printer.note("the nodes have no volumes");
     } else {
-        printer.result(&table_of(&rows, flow, catalog).render(printer.stdout()));
+        printer.result(&table_of(&rows, connections, catalog).render(printer.stdout()));
     }
-    print_warnings(flow, catalog);
+    print_warnings(connections, catalog);
 }
 
-fn table_of(rows: &[Row], flow: &Workflow<'_>, catalog: &Catalog) -> Table<'static> {
+fn table_of(rows: &[Row], connections: Connections<'_>, catalog: &Catalog) -> Table<'static> {
     let mut table = Table::new(&["node", "volume", "service", "size>", "backup", "note"]);
     for row in rows {
         let name =
@@ -97,7 +97,7 @@ fn table_of(rows: &[Row], flow: &Workflow<'_>, catalog: &Catalog) -> Table<'stat
         table.row(
             [
                 &cells[..],
-                &[backup(row, catalog.now), note(row, flow.observation.obstacles.get(&row.node), catalog)],
+                &[backup(row, catalog.now), note(row, connections.fleet.obstacles.get(&row.node), catalog)],
             ]
             .concat(),
         );
@@ -105,9 +105,9 @@ fn table_of(rows: &[Row], flow: &Workflow<'_>, catalog: &Catalog) -> Table<'stat
     table
 }
 
-fn print_warnings(flow: &Workflow<'_>, catalog: &Catalog) {
-    let printer = flow.run.common.printer();
-    let specs = catalog.swarm.services.iter().map(|service| Service(service).spec().0);
+fn print_warnings(connections: Connections<'_>, catalog: &Catalog) {
+    let printer = connections.run.common.printer();
+    let specs = catalog.swarm.services.iter().map(|service| service.spec());
     let entries = catalog
         .states
         .iter()
@@ -134,20 +134,20 @@ fn print_warnings(flow: &Workflow<'_>, catalog: &Catalog) {
         .chain(folders_without_backup(catalog))
         .chain(vanished::warning(catalog))
         .chain(shrunk)
-        .chain(lacking_targets(flow))
-        .chain(folders::warning(specs, flow.run.inventory))
+        .chain(lacking_targets(connections))
+        .chain(folders::warning(specs, connections.run.inventory))
     {
         printer.note(&finding(Level::Warning, &warning, printer.stderr()));
     }
-    if flow.run.inventory.backup.is_none() {
+    if connections.run.inventory.backup.is_none() {
         printer.note("the inventory has no `backup`, so nothing is copied");
     }
 }
 
 /// The table shows one target. Another one has nothing until the next backup.
-fn lacking_targets(flow: &Workflow<'_>) -> Vec<Finding> {
+fn lacking_targets(connections: Connections<'_>) -> Vec<Finding> {
     let mut lacking: BTreeMap<usize, Vec<&String>> = BTreeMap::new();
-    for has in flow.observation.hosts.values().filter_map(|host| host.facts.backup.as_ref()) {
+    for has in connections.fleet.hosts.values().filter_map(|host| host.facts.backup.as_ref()) {
         let copied = has
             .state
             .volumes
@@ -218,9 +218,14 @@ fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
 }
 
 /// Lists the backups of a volume in all repositories that have some, the oldest first.
-async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str, target: usize) -> Result<(), Failure> {
+async fn backups(
+    connections: Connections<'_>,
+    catalog: &Catalog,
+    volume: &str,
+    target: usize,
+) -> Result<(), Failure> {
     let (printer, mut backups, mut all) =
-        (flow.run.common.printer(), Backups::new(flow, catalog, target), Vec::new());
+        (connections.run.common.printer(), Backups::new(connections, catalog, target), Vec::new());
     let mut nodes =
         Vec::from_iter(catalog.states.iter().filter(|(_, state)| state.volumes.contains_key(volume)));
     // A renamed node also lists the repository of its earlier name.
@@ -232,7 +237,7 @@ async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str, target: u
                 continue;
             }
             if let (None, Some((reader, repository))) =
-                (listed.contents, catalog::reader(flow).zip(listed.repository.as_ref()))
+                (listed.contents, catalog::reader(connections).zip(listed.repository.as_ref()))
             {
                 listed.contents = counted(reader, repository, &listed.id).await;
             }

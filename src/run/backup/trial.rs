@@ -71,7 +71,7 @@ async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result
     let any_engine = Manifest { engine: "0".to_owned(), ..backup.manifest.clone() };
     start(&mut flow, backup, &any_engine, &node).await?;
     let found = match flow.is_well() {
-        true => Some(apply::ask_engine(&flow.observation.sessions, &node, Engine::holdings).await?),
+        true => Some(apply::ask_engine(&flow.fleet.sessions, &node, Engine::holdings).await?),
         false => None,
     };
     let code = flow.end().await;

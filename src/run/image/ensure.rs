@@ -2,84 +2,89 @@
 
 use skep_agent::host::{Fault, locked};
 use skep_base::words::list;
-use skep_docker::{Service, Spec};
+use skep_docker::{Spec, SwarmSnapshot};
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
-use skep_stack::image_needs::{Need, Needs, nodes_of};
+use skep_stack::image_needs::{Need, Needs};
 use skep_stack::login::Logins;
-use skep_stack::plan::{Observed, StackPlan};
+use skep_stack::plan::StackPlan;
 use skep_view::report::{Level, finding};
 
-use super::pull::{self, UNCHANGED};
+use super::pull;
 use super::transfer;
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::manager;
-use crate::run::workflow::Workflow;
 
 /// Gives images to the nodes that need them.
 ///
 /// # Errors
 /// Fails if a node that must have an image does not get it.
-pub(crate) async fn ensure(flow: &Workflow<'_>, manager: &Manager, needs: Needs) -> Result<(), Failure> {
+pub(crate) async fn ensure(
+    connections: Connections<'_>,
+    manager: &Manager,
+    needs: Needs,
+) -> Result<(), Failure> {
     let (logins, mut shown, printer) =
-        (Logins::of_environment(), StackPlan::of("*"), flow.run.common.printer());
-    let transfers = Box::pin(transfer::plan(flow, manager, needs, &logins, &mut shown)).await;
+        (Logins::of_environment(), StackPlan::of("*"), connections.run.common.printer());
+    let transfers = Box::pin(transfer::plan(connections, manager, needs, &logins, &mut shown)).await;
     if let Some(problem) = shown.problems.first() {
-        return Err(Failure::failed(format!("{}{UNCHANGED}", problem.message)).help(problem.help()));
+        return Err(Failure::failed(&problem.message).help(problem.help()));
     }
     shown
         .warnings
         .iter()
-        .for_each(|warning| flow.run.note(&finding(Level::Warning, warning, printer.stderr())));
-    Box::pin(pull::carry_out(flow, &transfers, true)).await
+        .for_each(|warning| connections.run.note(&finding(Level::Warning, warning, printer.stderr())));
+    Box::pin(pull::carry_out(connections, &transfers, true)).await
 }
 
 /// Gives a node whose engine is back the images that it has lost. `swarm` is from before the restart.
 pub(crate) async fn refill(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
-    swarm: &Observed,
+    swarm: &SwarmSnapshot,
     node: &NodeName,
 ) -> Result<(), Fault> {
-    locked(&flow.reach).retain(|(own, _), _| own != node);
-    ensure(flow, manager, needs_of(swarm, |_, own| own == node))
+    locked(&connections.access.registries).retain(|(own, _), _| own != node);
+    ensure(connections, manager, needs_of(swarm, |_, own| own == node))
         .await
         .map_err(|failure| Fault::new(node, failure.text()))
 }
 
 /// Gives the nodes that have joined the images that they cannot pull. A global service starts there at once, so this
 /// returns a failure for each one whose image stays away.
-pub(crate) async fn supply_newcomers(flow: &Workflow<'_>) -> Vec<Failure> {
-    let (joined, mut failures) = (&flow.observation.joined, Vec::new());
-    let is_needed = !joined.is_empty() && !flow.run.stop.is_asked();
-    let Some(manager) = manager::of(&flow.run, &flow.observation).filter(|_| is_needed) else {
+pub(crate) async fn supply_newcomers(connections: Connections<'_>) -> Vec<Failure> {
+    let (joined, mut failures) = (&connections.fleet.joined, Vec::new());
+    let is_needed = !joined.is_empty() && !connections.run.stop.is_asked();
+    let Some(manager) = manager::of(connections.run, connections.fleet).filter(|_| is_needed) else {
         return failures;
     };
-    let Ok(swarm) = manager.observe().await else { return failures };
+    let Ok(swarm) = manager.snapshot().await else { return failures };
     let needs = needs_of(&swarm, |spec, node| !spec.is_global() && joined.contains(node));
-    if let Err(failure) = ensure(flow, &manager, needs).await {
-        flow.print_failure(&failure);
+    if let Err(failure) = ensure(connections, &manager, needs).await {
+        connections.run.print_failure(&failure);
     }
-    for spec in swarm.services.iter().map(|service| Service(service).spec()).filter(|spec| spec.is_global()) {
+    for spec in swarm.services.iter().map(|service| service.spec()).filter(|spec| spec.is_global()) {
         let (mut need, mut needs) = (Need::of(spec, &swarm), Needs::new());
         need.allowed.retain(|node| joined.contains(node));
         let effect = format!("{} cannot start on {}", spec.name(), list(&Vec::from_iter(&need.allowed)));
         Need { candidates: need.allowed.clone(), ..need }.add_to(&mut needs, spec);
-        let with_effect = |cause: &str| format!("{effect}: {}", cause.trim_end_matches(UNCHANGED));
-        failures
-            .extend(ensure(flow, &manager, needs).await.err().map(|failure| failure.reworded(with_effect)));
+        let with_effect = |cause: &str| format!("{effect}: {cause}");
+        failures.extend(
+            ensure(connections, &manager, needs).await.err().map(|failure| failure.reworded(with_effect)),
+        );
     }
     failures
 }
 
-fn needs_of(swarm: &Observed, which: impl Fn(Spec<'_>, &NodeName) -> bool) -> Needs {
+fn needs_of(swarm: &SwarmSnapshot, which: impl Fn(&Spec, &NodeName) -> bool) -> Needs {
     let mut needs = Needs::new();
     for service in &swarm.services {
-        let spec = Service(service).spec();
+        let spec = service.spec();
         let mut need = Need::of(spec, swarm);
         need.allowed.retain(|node| which(spec, node));
-        Need { candidates: &need.allowed & &nodes_of(Service(service), swarm), ..need }
-            .add_to(&mut needs, spec);
+        let running = swarm.runs_on(service).into_iter().map(|member| member.name().into()).collect();
+        Need { candidates: &need.allowed & &running, ..need }.add_to(&mut needs, spec);
     }
     needs
 }

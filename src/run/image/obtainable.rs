@@ -14,17 +14,20 @@ use skep_stack::login::Logins;
 
 use super::resolve::registries;
 use super::{ask_engines, reach, stored};
-use crate::run::workflow::Workflow;
+use crate::run::connections::Connections;
 
 /// Why nodes cannot get images, by node and image. Nothing is known of a node that does not answer.
 pub(crate) async fn obstacles(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
     all: &[ImageQuestion],
 ) -> BTreeMap<(NodeName, String), String> {
-    let stores =
-        ask_engines(flow, |node| all.iter().any(|it| it.node == *node), async |_, api| stored(api).await)
-            .await;
+    let stores = ask_engines(
+        connections,
+        |node| all.iter().any(|it| it.node == *node),
+        async |_, api| stored(api).await,
+    )
+    .await;
     let of_node = async |(node, images): (_, Result<Vec<super::Stored>, _>)| {
         let lacks = |it: &&ImageQuestion| {
             it.new_store.is_some() || !images.iter().flatten().any(|own| own.is(&it.image))
@@ -32,7 +35,9 @@ pub(crate) async fn obstacles(
         let mut found = Vec::new();
         for it in all.iter().filter(|it| it.node == node && images.is_ok()).filter(lacks) {
             found.extend(
-                obstacle(flow, manager, it).await.map(|cause| ((it.node.clone(), it.image.clone()), cause)),
+                obstacle(connections, manager, it)
+                    .await
+                    .map(|cause| ((it.node.clone(), it.image.clone()), cause)),
             );
         }
         found
@@ -40,16 +45,21 @@ pub(crate) async fn obstacles(
     join_all(stores.into_iter().map(of_node)).await.into_iter().flatten().collect()
 }
 
-async fn obstacle(flow: &Workflow<'_>, manager: &Manager, question: &ImageQuestion) -> Option<String> {
-    let (ImageQuestion { node, need, new_store, .. }, downloads) = (question, &flow.run.downloads);
+async fn obstacle(
+    connections: Connections<'_>,
+    manager: &Manager,
+    question: &ImageQuestion,
+) -> Option<String> {
+    let (ImageQuestion { node, need, new_store, .. }, downloads) = (question, &connections.run.downloads);
     let (image, logins) = (Image::read(&question.image), Logins::of_environment());
     let (login, exact) =
         (logins.to(&image.registry), Image { digest: Some(need.digest.clone()), ..image.clone() });
     // Unlike the question of an engine, this counts as no pull.
-    let is_found =
-        async || !need.is_pushed && registries(flow, manager).await.locate(&exact, &logins).await.is_ok();
+    let is_found = async || {
+        !need.is_pushed && registries(connections, manager).await.locate(&exact, &logins).await.is_ok()
+    };
     if need.only_from_skep
-        || !reach::far(flow, &[node.clone()].into(), &image, login.clone()).await.is_empty()
+        || !reach::far(connections, &[node.clone()].into(), &image, login.clone()).await.is_empty()
     {
         let may_bring = need.only_from_skep
             || need.is_exact() && *new_store != Some(Store::Classic) && downloads.mode() != Mode::Direct;
@@ -66,7 +76,7 @@ async fn obstacle(flow: &Workflow<'_>, manager: &Manager, question: &ImageQuesti
         return None;
     }
     let answers = ask_engines(
-        flow,
+        connections,
         |own| own == node,
         async |_, api| Ok(api.image(&question.image, login.as_ref()).await),
     )

@@ -19,11 +19,9 @@ use skep_view::report::{Level, finding};
 
 use super::free;
 use super::transfer::Transfer;
+use crate::run::Run;
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
-use crate::run::workflow::Workflow;
-
-/// Ends the message of a failure, because images come before any change of a service.
-pub(super) const UNCHANGED: &str = "; no service was changed";
 
 /// About how much larger layers are on a disk than compressed.
 const UNPACKED: u64 = 3;
@@ -36,18 +34,18 @@ const RESERVE: u64 = 512 << 20;
 /// # Errors
 /// Fails if a node that needs an image now does not get it, or if no node has an image that only skep may bring.
 pub(crate) async fn carry_out(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     transfers: &[Transfer],
     sends_logins: bool,
 ) -> Result<(), Failure> {
-    if let Some(login) = &flow.limited {
+    if let Some(login) = &connections.access.limited {
         let logins = Logins::of_environment();
         for Transfer { shown, required, candidates, .. } in transfers {
             let need =
                 Need { replacing: required.clone(), candidates: candidates.clone(), ..Need::default() };
             limited::ensure(&**login, &shown.image, &need, &logins)
                 .await
-                .map_err(|why| Failure::failed(format!("{why}{UNCHANGED}")).help(limited::help(&why)))?;
+                .map_err(|why| Failure::failed(why.to_string()).help(limited::help(&why)))?;
         }
         return Ok(());
     }
@@ -60,7 +58,7 @@ pub(crate) async fn carry_out(
         let mut faults = BTreeMap::new();
         for transfer in of(session.node()) {
             faults.extend(
-                give(flow, session, transfer, sends_logins)
+                give(connections.run, session, transfer, sends_logins)
                     .await
                     .err()
                     .map(|fault| (&transfer.shown.image, fault)),
@@ -69,8 +67,8 @@ pub(crate) async fn carry_out(
         Ok(faults)
     };
     let results: BTreeMap<_, _> = tokio::select! {
-        results = flow.on_nodes(|node| !of(node).is_empty(), give_all) => results.into_iter().collect(),
-        () = flow.run.stop.asked() => return Err(Failure::failed("stopped before a service was changed")),
+        results = connections.on_nodes(|node| !of(node).is_empty(), give_all) => results.into_iter().collect(),
+        () = connections.run.stop.asked() => return Err(Failure::failed("the run was stopped")),
     };
     for transfer in transfers {
         let fault_of = |node: &NodeName| match results.get(node) {
@@ -80,12 +78,17 @@ pub(crate) async fn carry_out(
         };
         let faults: Vec<_> =
             transfer.shown.nodes.iter().filter_map(|node| Some((node, fault_of(node)?))).collect();
-        judge(flow, transfer, &faults)?;
+        judge(connections.run, transfer, &faults)?;
     }
     Ok(())
 }
 
-fn judge(flow: &Workflow<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> Result<(), Failure> {
+/// The failure of a transfer that comes before the first change of a plan.
+pub(crate) fn before_any_change(failure: Failure) -> Failure {
+    failure.reworded(|cause| format!("{cause}; no service was changed"))
+}
+
+fn judge(run: &Run<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> Result<(), Failure> {
     let required = faults
         .iter()
         .find(|(node, _)| transfer.required.contains(node) || transfer.candidates.contains(node));
@@ -96,14 +99,14 @@ fn judge(flow: &Workflow<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]
     let help = fault.help.as_deref().unwrap_or_default();
     let is_nowhere = faults.len() == transfer.shown.nodes.len() && !transfer.is_somewhere;
     if required.is_some() || (is_nowhere && !transfer.may_pull) {
-        return Err(Failure::failed(format!("{message}{UNCHANGED}")).help(help));
+        return Err(Failure::failed(message).help(help));
     }
-    flow.run.note(&finding(Level::Warning, &advice(message, help), flow.run.common.printer().stderr()));
+    run.note(&finding(Level::Warning, &advice(message, help), run.common.printer().stderr()));
     Ok(())
 }
 
 async fn give(
-    flow: &Workflow<'_>,
+    run: &Run<'_>,
     session: &HostSession,
     transfer: &Transfer,
     sends_logins: bool,
@@ -113,18 +116,17 @@ async fn give(
         login: transfer.delivery.login.clone().filter(|_| sends_logins),
         ..transfer.delivery.clone()
     };
-    let progress = |progress| {
-        (flow.run.sink)(Event::ImageProgress { node: node.clone(), image: image.clone(), progress })
-    };
-    (flow.run.sink)(Event::ImageStarted { node: node.clone(), image: image.clone() });
+    let progress =
+        |progress| (run.sink)(Event::ImageProgress { node: node.clone(), image: image.clone(), progress });
+    (run.sink)(Event::ImageStarted { node: node.clone(), image: image.clone() });
     let pull = async {
         if !transfer.shown.shared {
             return delivery.direct(session, progress).await.map(|()| false);
         }
         if !transfer.required.contains(node) {
-            check_room(flow, session, &delivery).await?;
+            check_room(run, session, &delivery).await?;
         }
-        match delivery.shared(&flow.run.downloads, session, progress).await {
+        match delivery.shared(&run.downloads, session, progress).await {
             // If both ways fail, the first fault names the cause.
             Err(fault) if transfer.may_pull => {
                 delivery.direct(session, progress).await.map(|()| false).or(Err(fault))
@@ -134,7 +136,7 @@ async fn give(
     };
     let given = pull.await;
     let (node, image) = (node.clone(), image.clone());
-    (flow.run.sink)(match &given {
+    (run.sink)(match &given {
         Ok(shared) => Event::ImageDone { node, image, shared: *shared, ms: millis(begun.elapsed()) },
         Err(fault) => Event::ImageFailed { node, image, fault: fault.clone() },
     });
@@ -142,11 +144,11 @@ async fn give(
 }
 
 /// Fails if the image might fill the node's disk. If something is not known, the pull shows it.
-async fn check_room(flow: &Workflow<'_>, session: &HostSession, delivery: &Delivery) -> Result<(), Fault> {
+async fn check_room(run: &Run<'_>, session: &HostSession, delivery: &Delivery) -> Result<(), Fault> {
     let api = Api::new(session.dialer(SOCKET));
     let version = api.get("name its version", "/version").await.unwrap_or_default();
     let bytes =
-        flow.run.downloads.size(&delivery.origin, &delivery.digest, engine_architecture(&version)).await.ok();
+        run.downloads.size(&delivery.origin, &delivery.digest, engine_architecture(&version)).await.ok();
     let needed = bytes.map(|bytes| bytes.saturating_mul(UNPACKED).saturating_add(RESERVE));
     match needed.zip(free(session, &api).await) {
         Some((needed, free)) if free < needed => {

@@ -5,9 +5,8 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::process::{Command as Program, Stdio};
 
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Config, Platform, Spec, id};
+use skep_docker::{Config, Member, Platform, Spec, SwarmSnapshot};
 use skep_engine::Error;
 use skep_event::Command;
 use skep_exec::apply::stack::{Manager, platform};
@@ -15,13 +14,14 @@ use skep_exec::download::Delivery;
 use skep_inventory::model::NodeName;
 use skep_stack::image::Image;
 use skep_stack::placement::eligible;
-use skep_stack::plan::{NewImage, Observed};
+use skep_stack::plan::NewImage;
 use skep_stack::pushed::{self, Pushed};
-use skep_stack::tasks::inventory_name;
 use skep_view::report::Activity;
 
 use super::transfer::Transfer;
 use super::{ask_engines, pull, stored};
+use crate::run::Run;
+use crate::run::connections::Connections;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
@@ -36,10 +36,10 @@ pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) ->
     let (inventory, image) = (load_without_files(common)?, checked(name)?);
     let (flow, manager, observed) = Workflow::begin_on_swarm(common, &inventory, Command::ImagePush).await?;
     let pushed = tokio::select! {
-        pushed = read(&flow, &image, archive) => pushed?,
+        pushed = read(&flow.run, &image, archive) => pushed?,
         () = flow.run.stop.asked() => return Err(Failure::failed("stopped before anything was changed")),
     };
-    let (transfer, code) = plan(&flow, &pushed, &observed).await?;
+    let (transfer, code) = plan(flow.connections(), &pushed, &observed).await?;
     let is_known = pushed::find(&observed, name).is_some_and(|(_, known)| known == pushed);
     let (printer, nodes) = (common.printer(), &transfer.shown.nodes);
     if is_known && nodes.is_empty() {
@@ -52,7 +52,7 @@ pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) ->
     if !flow.confirm(&format!("Use it for {} in all deploys from now on?", pushed.name)) {
         return Ok(flow.end_on_swarm(exit::FAILED, None).await);
     }
-    pull::carry_out(&flow, &[transfer], false).await?;
+    pull::carry_out(flow.connections(), &[transfer], false).await.map_err(pull::before_any_change)?;
     record(&manager, &observed, &pushed).await?;
     flow.run.note(&format!(
         "The next `skep stack deploy` or `skep up` gives this image to the services with {}.",
@@ -71,7 +71,7 @@ pub(crate) async fn forget(common: &Common, name: &str) -> Result<u8, Failure> {
     };
     let agreed = flow.confirm(&format!("Take {} from its registry in all deploys from now on?", pushed.name));
     if agreed {
-        manager.api().delete("remove a config", &format!("/configs/{}", id(config))).await?;
+        manager.api().delete("remove a config", &format!("/configs/{}", config.id())).await?;
         flow.run.note("Services keep the image until their next deploy. `skep image prune` removes it when no rollback needs it.");
     }
     Ok(flow.end_on_swarm(exit::of(agreed), None).await)
@@ -86,31 +86,30 @@ fn checked(name: &str) -> Result<Image, Failure> {
 }
 
 /// Reads the image into the cache.
-async fn read(flow: &Workflow<'_>, image: &Image, archive: Option<&Path>) -> Result<Pushed, Failure> {
-    let (printer, name) = (flow.run.common.printer(), image.familiar());
+async fn read(run: &Run<'_>, image: &Image, archive: Option<&Path>) -> Result<Pushed, Failure> {
+    let (printer, name) = (run.common.printer(), image.familiar());
     let _activity = Activity::begin(&printer, &format!("reading {name}"));
     let digest = match archive {
         Some(path) => {
             let unreadable = |why: String| Failure::usage(format!("cannot read {}: {why}", path.display()));
             let read = match path == Path::new("-") {
-                true => flow.run.downloads.import(io::stdin(), image).await,
+                true => run.downloads.import(io::stdin(), image).await,
                 false => {
-                    flow.run
-                        .downloads
+                    run.downloads
                         .import(File::open(path).map_err(|error| unreadable(error.to_string()))?, image)
                         .await
                 }
             };
             read.map_err(unreadable)?
         }
-        None => from_engine(flow, image).await?,
+        None => from_engine(run, image).await?,
     };
-    let platforms = flow.run.downloads.platforms(&None, &digest).await.map_err(Failure::failed)?;
+    let platforms = run.downloads.platforms(&None, &digest).await.map_err(Failure::failed)?;
     Ok(Pushed { name, digest, platforms: platforms.iter().map(platform).collect() })
 }
 
 /// Uses the programs and not their sockets, so that the user's contexts and virtual machines count.
-async fn from_engine(flow: &Workflow<'_>, image: &Image) -> Result<String, Failure> {
+async fn from_engine(run: &Run<'_>, image: &Image) -> Result<String, Failure> {
     let mut causes = Vec::new();
     for (program, arguments) in ENGINES {
         let mut command = Program::new(program);
@@ -126,7 +125,7 @@ async fn from_engine(flow: &Workflow<'_>, image: &Image) -> Result<String, Failu
         };
         let output = child.stdout.take().expect("it has a pipe");
         let (read, ended) = tokio::join!(
-            flow.run.downloads.import(output, image),
+            run.downloads.import(output, image),
             tokio::task::spawn_blocking(|| child.wait_with_output())
         );
         let ended = ended.map_err(Failure::failed)?.map_err(Failure::failed)?;
@@ -149,10 +148,17 @@ async fn from_engine(flow: &Workflow<'_>, image: &Image) -> Result<String, Failu
 }
 
 /// The transfer to the nodes that can run the image and lack it. Also returns the exit code if all goes well.
-async fn plan(flow: &Workflow<'_>, pushed: &Pushed, swarm: &Observed) -> Result<(Transfer, u8), Failure> {
+async fn plan(
+    connections: Connections<'_>,
+    pushed: &Pushed,
+    swarm: &SwarmSnapshot,
+) -> Result<(Transfer, u8), Failure> {
     let spec = Spec::for_platforms(&pushed.platforms);
-    let fitting: Vec<NodeName> =
-        eligible(&spec, &swarm.nodes).into_iter().filter_map(inventory_name).map(NodeName::from).collect();
+    let fitting: Vec<NodeName> = eligible(&spec, &swarm.members)
+        .into_iter()
+        .filter_map(Member::inventory_name)
+        .map(NodeName::from)
+        .collect();
     let architectures =
         list(&pushed.platforms.iter().map(|one| Platform(one).architecture()).collect::<Vec<_>>());
     if fitting.is_empty() {
@@ -163,34 +169,34 @@ async fn plan(flow: &Workflow<'_>, pushed: &Pushed, swarm: &Observed) -> Result<
         .help("build it for the nodes, for example with `docker build --platform linux/arm64`"));
     }
     let others: Vec<_> = swarm
-        .nodes
+        .members
         .iter()
-        .filter_map(inventory_name)
+        .filter_map(Member::inventory_name)
         .filter(|node| !fitting.contains(&(*node).into()))
         .collect();
     if !others.is_empty() {
-        flow.run.note(&format!(
+        connections.run.note(&format!(
             "{} cannot run {}, which is made for {architectures}.",
             list(&others),
             pushed.name
         ));
     }
     let (chosen, left_out): (Vec<_>, Vec<_>) =
-        fitting.iter().partition(|node| flow.run.choices.includes(node));
+        fitting.iter().partition(|node| connections.run.choices.includes(node));
     if !left_out.is_empty() {
-        flow.run.note(&format!(
+        connections.run.note(&format!(
             "`--limit` leaves out {}; a later push or deploy brings the image there.",
             list(&left_out)
         ));
     }
     let (name, mut nodes, mut code) = (pushed.local_name(), Vec::new(), exit::OK);
     for (node, images) in
-        ask_engines(flow, |node| chosen.contains(&node), async |_, api| stored(api).await).await
+        ask_engines(connections, |node| chosen.contains(&node), async |_, api| stored(api).await).await
     {
         match images {
             Ok(images) => nodes.extend((!images.iter().any(|image| image.is(&name))).then_some(node)),
             Err(fault) => {
-                flow.run.note(&format!("{node} gets the image with a later push or deploy: {fault}"));
+                connections.run.note(&format!("{node} gets the image with a later push or deploy: {fault}"));
                 code = exit::UNREACHABLE;
             }
         }
@@ -216,7 +222,7 @@ async fn plan(flow: &Workflow<'_>, pushed: &Pushed, swarm: &Observed) -> Result<
     ))
 }
 
-async fn record(manager: &Manager, swarm: &Observed, pushed: &Pushed) -> Result<Value, Error> {
-    let path = Config::write_path(pushed::find(swarm, &pushed.name).map(|(old, _)| Config(old)));
-    manager.api().post("record the image", &path, &pushed.config(), None).await
+async fn record(manager: &Manager, swarm: &SwarmSnapshot, pushed: &Pushed) -> Result<(), Error> {
+    let path = Config::write_path(pushed::find(swarm, &pushed.name).map(|(old, _)| old));
+    manager.api().post("record the image", &path, &pushed.config(), None).await.map(drop)
 }

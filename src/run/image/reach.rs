@@ -12,32 +12,38 @@ use skep_exec::download::limited::absent;
 use skep_inventory::model::NodeName;
 use skep_stack::image::{HUB, Image};
 
-use super::{ask_engines, info};
-use crate::run::workflow::Workflow;
+use super::ask_engines;
+use crate::run::connections::Connections;
 
 /// How long an engine may take. Behind a router that drops its packets, it would try for a minute.
 const LIMIT: Duration = Duration::from_secs(12);
 
 /// Those of these nodes that cannot pull an image. A node that does not answer is not among them.
 pub(super) async fn far(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     nodes: &BTreeSet<NodeName>,
     image: &Image,
     login: Option<SecretString>,
 ) -> BTreeSet<NodeName> {
     let key = |node: &NodeName| (node.clone(), image.registry.clone());
-    let is_new = |node: &NodeName| nodes.contains(node) && !locked(&flow.reach).contains_key(&key(node));
+    let is_new = |node: &NodeName| {
+        nodes.contains(node) && !locked(&connections.access.registries).contains_key(&key(node))
+    };
     for (node, answer) in
-        ask_engines(flow, is_new, async |_, api| reaches(api, image, login.as_ref()).await).await
+        ask_engines(connections, is_new, async |_, api| reaches(api, image, login.as_ref()).await).await
     {
-        locked(&flow.reach).extend(answer.ok().map(|reaches| (key(&node), reaches)));
+        locked(&connections.access.registries).extend(answer.ok().map(|reaches| (key(&node), reaches)));
     }
-    nodes.iter().filter(|node| locked(&flow.reach).get(&key(node)) == Some(&false)).cloned().collect()
+    nodes
+        .iter()
+        .filter(|node| locked(&connections.access.registries).get(&key(node)) == Some(&false))
+        .cloned()
+        .collect()
 }
 
 /// A request for a tag that does not exist counts as no pull. But a mirror would pass that one on to Docker Hub.
 async fn reaches(api: &Api, image: &Image, login: Option<&SecretString>) -> Result<bool, Error> {
-    let has_mirror = image.registry == HUB && Info(&info(api).await?).mirrors().next().is_some();
+    let has_mirror = image.registry == HUB && Info(&api.info().await?).mirrors().next().is_some();
     let name = if has_mirror { image.familiar() } else { absent(image) };
     match tokio::time::timeout(LIMIT, api.image(&name, login)).await {
         Ok(Err(Error::Refused { message, .. })) => Ok(!Cause::of_engine(&message).is_out_of_reach()),

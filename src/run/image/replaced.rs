@@ -2,27 +2,31 @@
 
 use skep_agent::host::Fault;
 use skep_base::words::{count, list};
+use skep_docker::SwarmSnapshot;
 use skep_exec::fleet::agent_commands::AgentCommands;
 use skep_inventory::model::NodeName;
-use skep_stack::plan::Observed;
 use skep_stack::replaced_images;
-use skep_stack::tasks::{is_down, node_name};
 
+use crate::run::connections::Connections;
 use crate::run::options::Common;
-use crate::run::workflow::Workflow;
 
 /// Call it after the services in `updated` run.
-pub(crate) async fn remove(flow: &Workflow<'_>, updated: &[&str], before: &Observed, after: &Observed) {
+pub(crate) async fn remove(
+    connections: Connections<'_>,
+    updated: &[&str],
+    before: &SwarmSnapshot,
+    after: &SwarmSnapshot,
+) {
     let old = replaced_images::find(updated, before, after);
-    if old.replaced.is_empty() || flow.run.inventory.swarm.keep_images {
+    if old.replaced.is_empty() || connections.run.inventory.swarm.keep_images {
         return;
     }
-    report(flow.run.common, &flow.run(&|node| is_on(after, node), &old.arguments(), "").await);
+    report(connections.run.common, &connections.run(&|node| is_on(after, node), &old.arguments(), "").await);
 }
 
 /// A node that is down would only make the deploy wait.
-pub(crate) fn is_on(swarm: &Observed, name: &NodeName) -> bool {
-    !swarm.nodes.iter().any(|node| node_name(node) == name.0 && is_down(node))
+pub(crate) fn is_on(swarm: &SwarmSnapshot, name: &NodeName) -> bool {
+    !swarm.members.iter().any(|node| node.name() == name.0 && node.is_down())
 }
 
 /// `answers` has what the agents have printed. The update has succeeded, so a fault is only a note.

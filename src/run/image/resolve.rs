@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures_util::future::join_all;
 use skep_base::fetch::Cause;
 use skep_base::words::list;
-use skep_docker::{EditSpec, Service};
+use skep_docker::{Member, SwarmSnapshot};
 use skep_engine::Api;
 use skep_exec::apply::stack::{self, Manager, Resolve};
 use skep_exec::download::{Mode, Origin, Registries, versions};
@@ -17,45 +17,45 @@ use skep_stack::image::Image;
 use skep_stack::image_needs::Need;
 use skep_stack::image_store::{Store, USE_CONTAINERD};
 use skep_stack::login::Logins;
-use skep_stack::plan::{ImageSource, Images, Observed, Resolved, advice};
+use skep_stack::plan::{ImageSource, Images, Resolved, advice};
 use skep_stack::pushed;
-use skep_stack::tasks::inventory_name;
 
-use super::{ask_engines, info, reach, stored};
-use crate::run::workflow::Workflow;
+use super::{ask_engines, reach, store, stored};
+use crate::run::Run;
+use crate::run::connections::Connections;
 
 /// Resolves the images of a stack. The warning is for plans in which a service gets a local name.
 pub(crate) async fn resolve(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
-    (stack, observed): (&Stack, &Observed),
+    (stack, swarm): (&Stack, &SwarmSnapshot),
     when: Resolve,
     logins: &Logins,
 ) -> (Images, Option<Finding>) {
     let (mut images, mut others) = (Images::new(), Vec::new());
-    for name in stack::to_resolve(stack, observed, when) {
-        if let Some((_, pushed)) = pushed::find(observed, name) {
+    for name in stack::to_resolve(stack, swarm, when) {
+        if let Some((_, pushed)) = pushed::find(swarm, name) {
             let pushed =
                 Resolved { digest: pushed.digest, platforms: pushed.platforms, source: ImageSource::Local };
             images.insert(name.to_owned(), Ok(pushed));
-        } else if let Some(digest) = flow.run.downloads.bundled(&Image::read(name).familiar()) {
-            images.insert(name.to_owned(), here(flow, &None, digest).await);
+        } else if let Some(digest) = connections.run.downloads.bundled(&Image::read(name).familiar()) {
+            images.insert(name.to_owned(), here(connections.run, &None, digest).await);
         } else {
             others.push(name);
         }
     }
     images.extend(stack::images(manager, &others, logins).await);
     for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
-        let runs = observed.services.iter().any(|one| Service(one).spec().image().ends_with(&found.digest));
+        let runs = swarm.services.iter().any(|one| one.spec().image().ends_with(&found.digest));
         if lacks_platforms(found) && found.source == ImageSource::Registry && !runs {
             let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
-            if let Ok((repository, _)) = registries(flow, manager).await.locate(&image, logins).await {
+            if let Ok((repository, _)) = registries(connections, manager).await.locate(&image, logins).await {
                 complete_platforms(found, &repository).await;
             }
         }
     }
-    ask_from_here(flow, manager, &mut images, logins).await;
-    let warning = fit_to_nodes(flow, (stack, observed), &mut images, logins).await;
+    ask_from_here(connections, manager, &mut images, logins).await;
+    let warning = fit_to_nodes(connections, (stack, swarm), &mut images, logins).await;
     (images, warning)
 }
 
@@ -72,29 +72,35 @@ pub(crate) async fn complete_platforms(found: &mut Resolved, repository: &Reposi
     }
 }
 
-async fn here(flow: &Workflow<'_>, origin: &Origin, digest: &str) -> Result<Resolved, String> {
-    let platforms = flow.run.downloads.platforms(origin, digest).await.map_err(|miss| miss.to_string())?;
+async fn here(run: &Run<'_>, origin: &Origin, digest: &str) -> Result<Resolved, String> {
+    let platforms = run.downloads.platforms(origin, digest).await.map_err(|miss| miss.to_string())?;
     let platforms = platforms.iter().map(stack::platform).collect();
     Ok(Resolved { digest: digest.to_owned(), platforms, source: ImageSource::Controller })
 }
 
-pub(super) async fn registries(flow: &Workflow<'_>, manager: &Manager) -> Registries {
-    let session = flow.run.inventory.managers().find_map(|node| flow.observation.sessions.get(&node.name));
-    Registries::of_engine(&info(manager.api()).await.unwrap_or_default()).with_certificates_of(session).await
+pub(super) async fn registries(connections: Connections<'_>, manager: &Manager) -> Registries {
+    let session =
+        connections.run.inventory.managers().find_map(|node| connections.fleet.sessions.get(&node.name));
+    Registries::of_engine(&manager.api().info().await.unwrap_or_default()).with_certificates_of(session).await
 }
 
 /// Asks about the images that the manager cannot look up: the nodes may have no line.
-async fn ask_from_here(flow: &Workflow<'_>, manager: &Manager, images: &mut Images, logins: &Logins) {
+async fn ask_from_here(
+    connections: Connections<'_>,
+    manager: &Manager,
+    images: &mut Images,
+    logins: &Logins,
+) {
     let failed: Vec<_> = images.iter_mut().filter(|(_, found)| found.is_err()).collect();
-    if failed.is_empty() || flow.run.downloads.mode() == Mode::Direct {
+    if failed.is_empty() || connections.run.downloads.mode() == Mode::Direct {
         return;
     }
-    let registries = &registries(flow, manager).await;
+    let registries = &registries(connections, manager).await;
     let ask = async |(name, found): (&String, &mut Result<Resolved, String>)| {
         let asked = async {
             let (repository, digest) =
                 registries.locate(&Image::read(name), logins).await.map_err(|error| error.facts)?;
-            here(flow, &Some(repository), &digest).await
+            here(connections.run, &Some(repository), &digest).await
         };
         match (asked.await, found) {
             (Ok(resolved), found) => {
@@ -104,7 +110,7 @@ async fn ask_from_here(flow: &Workflow<'_>, manager: &Manager, images: &mut Imag
                     ..resolved
                 });
             }
-            (Err(why), Err(first)) if flow.run.downloads.mode() == Mode::Shared => {
+            (Err(why), Err(first)) if connections.run.downloads.mode() == Mode::Shared => {
                 *first += &format!("; from this computer: {why}")
             }
             _ => {}
@@ -116,29 +122,28 @@ async fn ask_from_here(flow: &Workflow<'_>, manager: &Manager, images: &mut Imag
 /// Chooses the source of each new image by what the nodes that may run it can reach. It gets a local name if one of
 /// those that lack it and cannot pull it has the classic store.
 async fn fit_to_nodes(
-    flow: &Workflow<'_>,
-    (stack, observed): (&Stack, &Observed),
+    connections: Connections<'_>,
+    (stack, swarm): (&Stack, &SwarmSnapshot),
     images: &mut Images,
     logins: &Logins,
 ) -> Option<Finding> {
     let mut classic = BTreeSet::new();
-    let mode = flow.run.downloads.mode();
+    let mode = connections.run.downloads.mode();
     for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
-        let nodes = takers(name, found, (stack, observed), mode);
+        let nodes = takers(name, found, (stack, swarm), mode);
         if nodes.is_empty() || found.source == ImageSource::Local || mode == Mode::Direct {
             continue;
         }
         let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
-        let far = match flow.run.downloads.is_bundled(&found.digest) {
+        let far = match connections.run.downloads.is_bundled(&found.digest) {
             true => nodes,
-            false => reach::far(flow, &nodes, &image, logins.to(&image.registry)).await,
+            false => reach::far(connections, &nodes, &image, logins.to(&image.registry)).await,
         };
         let real = &image.familiar();
         let needs_local_name = async |_: &_, api: &Api| {
-            Ok(Store::of(&info(api).await?) == Store::Classic
-                && !stored(api).await?.iter().any(|it| it.is(real)))
+            Ok(store(api).await? == Store::Classic && !stored(api).await?.iter().any(|it| it.is(real)))
         };
-        let mut stores = ask_engines(flow, |node| far.contains(node), needs_local_name).await;
+        let mut stores = ask_engines(connections, |node| far.contains(node), needs_local_name).await;
         stores.retain(|_, needs| *needs == Ok(true));
         found.source = match (far.is_empty(), stores.is_empty()) {
             (true, _) => ImageSource::Registry,
@@ -160,20 +165,20 @@ async fn fit_to_nodes(
 fn takers(
     name: &str,
     found: &Resolved,
-    (stack, observed): (&Stack, &Observed),
+    (stack, swarm): (&Stack, &SwarmSnapshot),
     mode: Mode,
 ) -> BTreeSet<NodeName> {
     let mut nodes = BTreeSet::new();
     for service in stack.services.iter().filter(|service| service.image == name) {
-        let runs = observed.service(&service.name).map(|it| Image::read(Service(it).spec().image()));
+        let runs = swarm.service(&service.name).map(|it| Image::read(it.spec().image()));
         let same = runs.filter(|runs| runs.exact_digest().as_ref() == Some(&found.digest));
         if same.is_none_or(|runs| runs.digest.is_some() && mode == Mode::Shared) {
-            let mut spec = service.spec.clone();
-            EditSpec(&mut spec).set_image(name, found.platforms.clone().into());
-            match Need::of(skep_docker::Spec(&spec), observed).allowed {
+            let mut spec = service.spec().clone();
+            spec.set_image(name, found.platforms.clone().into());
+            match Need::of(&spec, swarm).allowed {
                 // The deploy may still give a node the label of a volume.
                 none if none.is_empty() => {
-                    nodes.extend(observed.nodes.iter().filter_map(inventory_name).map(NodeName::from))
+                    nodes.extend(swarm.members.iter().filter_map(Member::inventory_name).map(NodeName::from))
                 }
                 allowed => nodes.extend(allowed),
             }

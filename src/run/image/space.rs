@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use skep_agent::host::Fault;
+use skep_docker::StoredImage;
+use skep_docker::SwarmSnapshot;
 use skep_engine::{Api, Error};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_stack::image_store::Stored;
-use skep_stack::plan::Observed;
 
 use super::{ask_engines, free, stored};
-use crate::run::workflow::Workflow;
+use crate::run::connections::Connections;
 
 /// An image on a node.
 #[derive(Debug, Clone, Serialize)]
@@ -36,18 +37,18 @@ impl NodeImages {
 }
 
 pub(crate) async fn list(
-    flow: &Workflow<'_>,
-    swarm: &Observed,
+    connections: Connections<'_>,
+    swarm: &SwarmSnapshot,
 ) -> BTreeMap<NodeName, Result<NodeImages, Fault>> {
     let ask = async |session: &HostSession, api: &Api| {
-        let containers = api.list("list the containers", "/containers/json?all=1").await?;
-        let listed = |image: Stored| Listed { needed_by: image.users(swarm, &containers), image };
+        let containers = api.all_containers().await?;
+        let listed = |image: Stored| Listed { needed_by: image.needed_by(swarm, &containers), image };
         Ok(NodeImages {
             images: stored(api).await?.into_iter().map(listed).collect(),
             free: free(session, api).await,
         })
     };
-    ask_engines(flow, |node| flow.run.choices.includes(node), ask).await
+    ask_engines(connections, |node| connections.run.choices.includes(node), ask).await
 }
 
 /// What a removal has done on a node.
@@ -60,7 +61,7 @@ pub(crate) struct Removal {
 
 /// Removes the unused images. Never by force, so an engine keeps an image that has got a container meanwhile.
 pub(crate) async fn prune(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     nodes: &BTreeMap<NodeName, NodeImages>,
 ) -> BTreeMap<NodeName, Result<Removal, Fault>> {
     let remove_all = async |session: &HostSession, api: &Api| {
@@ -76,14 +77,18 @@ pub(crate) async fn prune(
         }
         Ok(Removal { removed, refusals, free: free(session, api).await })
     };
-    ask_engines(flow, |node| nodes.get(node).is_some_and(|node| node.unused().next().is_some()), remove_all)
-        .await
+    ask_engines(
+        connections,
+        |node| nodes.get(node).is_some_and(|node| node.unused().next().is_some()),
+        remove_all,
+    )
+    .await
 }
 
 /// An engine removes an image with several names only name by name. A name may have moved to a new image meanwhile.
 async fn remove(api: &Api, image: &Stored) -> Result<(), Error> {
     let now = api.get("read an image", &format!("/images/{}/json", image.id)).await?;
-    for name in Stored::read(&now).names.iter().chain([&image.id]) {
+    for name in Stored::from(&StoredImage::from(&now)).names.iter().chain([&image.id]) {
         api.remove_image(name).await?;
     }
     Ok(())

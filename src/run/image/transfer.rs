@@ -17,9 +17,9 @@ use skep_stack::plan::{NewImage, StackPlan, advice};
 
 use super::resolve::registries;
 use super::{ask_engines, reach, stored};
+use crate::run::connections::Connections;
 
 use crate::run::options::Caller;
-use crate::run::workflow::Workflow;
 
 /// An image, and the nodes that lack it.
 pub(crate) struct Transfer {
@@ -58,13 +58,13 @@ struct Seen {
 
 /// Asks the nodes what they have, and adds the transfers to the plan.
 pub(crate) async fn plan(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
     mut needs: BTreeMap<String, Need>,
     logins: &Logins,
     shown: &mut StackPlan,
 ) -> Vec<Transfer> {
-    let mode = flow.run.downloads.mode();
+    let mode = connections.run.downloads.mode();
     needs.retain(|_, need| {
         need.only_from_skep
             || !need.candidates.is_empty()
@@ -74,11 +74,11 @@ pub(crate) async fn plan(
     if needs.is_empty() {
         return Vec::new();
     }
-    if flow.run.common.caller == Caller::ServeAlone {
+    if connections.run.common.caller == Caller::ServeAlone {
         return needs.into_iter().map(|(name, need)| Transfer::unseen(name, need)).collect();
     }
     let seen = ask_engines(
-        flow,
+        connections,
         |node| needs.values().any(|need| need.allowed.contains(node)),
         async |session, api| {
             let images = stored(api).await?;
@@ -88,11 +88,11 @@ pub(crate) async fn plan(
                     && !images.iter().any(|it| it.is(name))
             };
             let measures = mode == Mode::Auto && needs.iter().any(lacks);
-            Ok(Seen { images, is_near: !measures || flow.run.downloads.is_near(session).await })
+            Ok(Seen { images, is_near: !measures || connections.run.downloads.is_near(session).await })
         },
     );
-    let (seen, registries) = tokio::join!(seen, registries(flow, manager));
-    let (planner, mut transfers) = (Planner { flow, seen, registries, logins }, Vec::new());
+    let (seen, registries) = tokio::join!(seen, registries(connections, manager));
+    let (planner, mut transfers) = (Planner { connections, seen, registries, logins }, Vec::new());
     for (name, need) in needs {
         let silent = planner.nodes(&name, &need, None);
         if need.only_from_skep && !silent.is_empty() {
@@ -122,7 +122,7 @@ fn is_worth_sharing(mode: Mode, name: &str, need: &Need) -> bool {
 }
 
 struct Planner<'a> {
-    flow: &'a Workflow<'a>,
+    connections: Connections<'a>,
     seen: BTreeMap<NodeName, Result<Seen, Fault>>,
     registries: Registries,
     logins: &'a Logins,
@@ -141,7 +141,7 @@ impl Planner<'_> {
 
     /// None if no node gets the image beforehand.
     async fn transfer(&self, name: String, need: Need) -> Option<Transfer> {
-        let (mode, image) = (self.flow.run.downloads.mode(), Image::read(&name));
+        let (mode, image) = (self.connections.run.downloads.mode(), Image::read(&name));
         let mut nodes = self.nodes(&name, &need, Some(false));
         let is_near = nodes.iter().filter_map(|node| self.seen(node)).all(|seen| seen.is_near);
         let far = match need.only_from_skep {
@@ -150,8 +150,13 @@ impl Planner<'_> {
             false => {
                 let unsure =
                     nodes.iter().filter(|node| mode != Mode::Direct || !need.replacing.contains(node));
-                reach::far(self.flow, &unsure.cloned().collect(), &image, self.logins.to(&image.registry))
-                    .await
+                reach::far(
+                    self.connections,
+                    &unsure.cloned().collect(),
+                    &image,
+                    self.logins.to(&image.registry),
+                )
+                .await
             }
         };
         let must_share = need.only_from_skep
@@ -183,7 +188,7 @@ impl Planner<'_> {
 
     /// The registry from which this computer can get an image. None if it must not be asked.
     async fn locate(&self, image: &Image, need: &Need) -> Result<Origin, FetchError> {
-        if need.is_pushed || self.flow.run.downloads.is_bundled(&need.digest) {
+        if need.is_pushed || self.connections.run.downloads.is_bundled(&need.digest) {
             return Ok(None);
         }
         let exact = Image { digest: Some(need.digest.clone()), ..image.clone() };

@@ -12,7 +12,7 @@ use skep_exec::fleet::HostSession;
 use skep_inventory::model::{Node, NodeName};
 use skep_inventory::sharing;
 use skep_plan::cluster::membership::NodeStanding;
-use skep_plan::cluster::{View, advertise, data_path};
+use skep_plan::cluster::{ClusterView, advertise, data_path};
 use tokio::time::sleep;
 
 use super::ask::{ask, why};
@@ -31,7 +31,7 @@ const GOSSIP_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Tries all ports and packet sizes between the nodes of `view` that have a session. Leaves out nodes if it is unknown
 /// at which address the others reach them.
-pub(crate) async fn drive(view: &View<'_>, sessions: &BTreeMap<NodeName, HostSession>) -> Reach {
+pub(crate) async fn drive(view: &ClusterView<'_>, sessions: &BTreeMap<NodeName, HostSession>) -> Reach {
     let (parties, agents) = parties(view, sessions, |_| true);
     let mut trial = Trial::of(view.inventory, data_path::port(view), parties, token());
     let ((), open_to_strangers) =
@@ -42,7 +42,7 @@ pub(crate) async fn drive(view: &View<'_>, sessions: &BTreeMap<NodeName, HostSes
 /// Tries the ports that the swarm needs between the members that just `joined` and all other members. Waits for engines
 /// that have not started their gossip yet.
 pub(crate) async fn drive_newcomers(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     sessions: &BTreeMap<NodeName, HostSession>,
     joined: &BTreeSet<NodeName>,
 ) -> Reach {
@@ -62,7 +62,7 @@ pub(crate) async fn drive_newcomers(
 
 /// The nodes that take part, and their agents.
 fn parties<'s>(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     sessions: &'s BTreeMap<NodeName, HostSession>,
     takes_part: impl Fn(&NodeName) -> bool,
 ) -> (Vec<Party>, Vec<&'s HostSession>) {
@@ -83,7 +83,7 @@ async fn carry_out(trial: &mut Trial, agents: &[&HostSession]) {
     }
 }
 
-fn party(node: &Node, view: &View<'_>) -> Option<Party> {
+fn party(node: &Node, view: &ClusterView<'_>) -> Option<Party> {
     let facts = &view.hosts.get(&node.name)?.facts;
     let address = advertise::current(node, facts).ok()?.addr();
     Some(Party { node: node.name.clone(), address, serves_at: serves_at(node).unwrap_or(address) })

@@ -6,12 +6,12 @@ use skep_audit::Services;
 use skep_engine::{Api, Error, SOCKET, query};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::View;
+use skep_plan::cluster::ClusterView;
 
 /// Asks one manager. Returns `None` if the nodes have no swarm, or if no manager answered before. An error says why the
 /// services could not be read.
 pub(crate) async fn read(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     sessions: &BTreeMap<NodeName, HostSession>,
 ) -> Option<Result<Services, String>> {
     let session = sessions.get(&view.manager()?)?;

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use skep_exec::apply::Sessions;
 use skep_inventory::model::{Node, NodeName};
 use skep_plan::cluster::data_path::GOSSIP;
-use skep_plan::cluster::{Host, PORT, View};
+use skep_plan::cluster::{ClusterView, Host, PORT};
 use skep_plan::plan::firewall::NFS_PORTS;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -16,7 +16,7 @@ use tokio::time::timeout;
 const LIMIT: Duration = Duration::from_secs(1);
 
 /// The open ports of the nodes to which SSH connects directly. Empty if this computer is a node itself.
-pub(super) async fn open_ports(view: &View<'_>, sessions: &Sessions) -> BTreeMap<NodeName, Vec<u16>> {
+pub(super) async fn open_ports(view: &ClusterView<'_>, sessions: &Sessions) -> BTreeMap<NodeName, Vec<u16>> {
     let is_node = view.inventory.nodes.iter().any(|node| node.login.is_this_computer);
     let is_direct =
         |(node, _): &(&Node, &Host)| !is_node && sessions.get(&node.name).is_some_and(|it| it.is_direct());

@@ -4,30 +4,29 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use skep_agent::host::Fault;
-use skep_docker::{COMPOSE_PROJECT, Container, Labels, Node, Service, Spec};
+use skep_docker::{COMPOSE_PROJECT, SwarmSnapshot};
 use skep_engine::{Api, Error};
 use skep_exec::fleet::HostSession;
 use skep_import::stack::project::{Engine, Project};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_stack::placement::eligible;
-use skep_stack::plan::Observed;
 use skep_stack::replaces;
 
 use super::options::Sources;
 use super::project;
+use crate::run::connections::Connections;
 use crate::run::image::ask_engines;
-use crate::run::workflow::Workflow;
 
 /// The engines of these nodes, and why others did not answer. The changed files are read only for the project
 /// `measured`, because that takes time.
 pub(crate) async fn read(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     which: impl Fn(&NodeName) -> bool,
     measured: Option<&str>,
 ) -> (Vec<Engine>, Vec<(NodeName, Fault)>) {
     let ask = async |session: &HostSession, api: &Api| engine(session.node(), api, measured).await;
     let (mut engines, mut faults) = (Vec::new(), Vec::new());
-    for (node, answer) in Box::pin(ask_engines(flow, which, ask)).await {
+    for (node, answer) in Box::pin(ask_engines(connections, which, ask)).await {
         match answer {
             Ok(engine) => engines.push(engine),
             Err(fault) => faults.push((node, fault)),
@@ -38,10 +37,10 @@ pub(crate) async fn read(
 
 async fn engine(node: &NodeName, api: &Api, measured: Option<&str>) -> Result<Engine, Error> {
     let (mut containers, mut images, mut changes) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-    for listed in api.containers().await?.iter().map(Container).filter(|one| one.service().is_none()) {
+    for listed in api.all_containers().await?.iter().filter(|one| one.service().is_none()) {
         let path = format!("/containers/{}", listed.id());
         containers.extend(details(api, &format!("{path}/json")).await?);
-        if measured == Some(Labels::of(listed.0).get(COMPOSE_PROJECT).unwrap_or(listed.name())) {
+        if measured == Some(listed.labels().get(COMPOSE_PROJECT).unwrap_or(listed.name())) {
             changes.insert(
                 listed.name().to_owned(),
                 details(api, &format!("{path}/changes")).await?.unwrap_or_default(),
@@ -54,7 +53,7 @@ async fn engine(node: &NodeName, api: &Api, measured: Option<&str>) -> Result<En
     }
     Ok(Engine {
         node: node.clone(),
-        info: api.get("describe itself", "/info").await?,
+        info: api.info().await?,
         networks: api.list("list the networks", "/networks").await?,
         volumes: api.get("list the volumes", "/volumes").await?,
         containers,
@@ -75,20 +74,17 @@ async fn details(api: &Api, path: &str) -> Result<Option<Value>, Error> {
 pub(crate) struct Replaced(BTreeMap<(NodeName, String), String>);
 
 impl Replaced {
-    pub(crate) fn read(inventory: &Inventory, swarm: &Observed) -> Self {
+    pub(crate) fn read(inventory: &Inventory, swarm: &SwarmSnapshot) -> Self {
         let request = |name| project::request(Some(inventory), Some(name), &Sources::default()).ok();
         let requests = inventory.stacks.iter().filter_map(|it| request(&it.name));
         let written =
             Vec::from_iter(requests.flat_map(|it| project::converted(&it, Some(inventory)).1.services));
         let mut found = BTreeMap::new();
-        for spec in
-            swarm.services.iter().map(|it| Service(it).spec()).chain(written.iter().map(|it| Spec(&it.spec)))
-        {
+        for spec in swarm.services.iter().map(|it| it.spec()).chain(written.iter().map(|it| it.spec())) {
             let stack = spec.labels().stack().unwrap_or_default();
-            for node in eligible(spec.0, &swarm.nodes) {
+            for node in eligible(spec, &swarm.members) {
                 found.extend(
-                    replaces::of(spec)
-                        .map(|it| ((Node(node).name().into(), it.name.to_owned()), stack.to_owned())),
+                    replaces::of(spec).map(|it| ((node.name().into(), it.name.to_owned()), stack.to_owned())),
                 );
             }
         }

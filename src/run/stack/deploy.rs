@@ -3,20 +3,24 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use skep_docker::Member;
+use skep_docker::SwarmSnapshot;
 use skep_event::{Command, Event};
 use skep_exec::apply::stack::change::task_files;
 use skep_exec::apply::stack::{self, Contents, Manager, Resolve};
 use skep_gate::deployment::{Deployment, DeploymentFacts};
-use skep_gate::{Checked, StackChange, Subject, anonymous};
+use skep_gate::{Allowed, Origin, StackChange, anonymous};
+use skep_inventory::model::NodeName;
 use skep_stack::convert::{Service, Stack};
-use skep_stack::image_needs::nodes_of;
+
+use skep_stack::addresses;
 use skep_stack::load::Project;
 use skep_stack::login::Logins;
-use skep_stack::plan::{Observed, Options, Planned, StackPlan, Versions, of_stack};
+use skep_stack::plan::{Options, Planned, StackPlan, Versions, of_stack};
 use skep_stack::plugins::{Plugin, missing};
-use skep_stack::{addresses, tasks};
 use skep_view::report::{Level, finding};
 
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
@@ -24,28 +28,29 @@ use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::{folders, hosts, labels, plugins, project, served, switch};
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{Run, exit, image, restoring};
+use crate::run::{Run, execute, exit, gate, image, restoring};
 
 /// What a deployment needs.
 pub(crate) struct Prepared<'a> {
     wanted: &'a Stack,
-    change: Checked<StackChange>,
-    /// The plan of `change`, with the ways that its images take.
+    /// None if the plan is refused.
+    change: Option<Allowed<StackChange>>,
+    /// The plan, with the ways that its images take.
     pub(crate) shown: StackPlan,
     versions: Versions,
     contents: Contents,
     logins: Logins,
     transfers: Vec<Transfer>,
     /// The swarm that the plan was made for.
-    before: Observed,
+    before: SwarmSnapshot,
 }
 
 impl<'a> Prepared<'a> {
     /// Asks the registries and the nodes, and makes the plan.
     pub(crate) async fn make(
-        flow: &Workflow<'_>,
+        connections: Connections<'_>,
         manager: &Manager,
-        observed: &Observed,
+        observed: &SwarmSnapshot,
         read @ (project, wanted): &'a (Project, Stack),
         resolve: Resolve,
         options: &Options,
@@ -62,47 +67,48 @@ impl<'a> Prepared<'a> {
         let options = &Options { detach: options.detach || is_held, ..options.clone() };
         let logins = Logins::of_user(|name| project.variables.get(name).cloned());
         let (images, about_names) =
-            image::resolve::resolve(flow, manager, (wanted, observed), resolve, &logins).await;
+            image::resolve::resolve(connections, manager, (wanted, observed), resolve, &logins).await;
         let (versions, contents) = match stack::versions(manager, project, wanted, observed).await {
             Ok(found) => found,
             Err(problems) => {
                 let problems: Vec<_> = problems.iter().collect();
-                project::told(project, &problems, &flow.run.common.printer())?;
+                project::told(project, &problems, &connections.run.common.printer())?;
                 Default::default()
             }
         };
-        let if_changed = served::is_served(&flow.run, &wanted.name).then(served::about_change);
-        let notes = logins.warnings().into_iter().chain(served::about_untracked(&flow.run, read)).collect();
+        let if_changed = served::is_served(connections.run, &wanted.name).then(served::about_change);
+        let notes =
+            logins.warnings().into_iter().chain(served::about_untracked(connections.run, read)).collect();
         let facts =
             DeploymentFacts { images, versions, notes, if_changed, is_held, ..DeploymentFacts::default() };
         let mut deployment = Deployment {
             stack: wanted,
             swarm: observed,
-            inventory: flow.run.inventory,
+            inventory: connections.run.inventory,
             options,
             commit,
             facts,
         };
-        deployment.facts.ties = labels::plan(flow, wanted, &deployment.specs(), observed).await;
-        deployment.facts.engines = switch::read(flow, deployment.specs().iter(), observed).await;
-        let (first, before) = (deployment.plan(), deployment.labelled());
-        if !first.is_refused() {
-            let also =
-                deployment.encrypted_networks(&first.planned.work, &before.nodes).into_values().flatten();
-            hosts::ask(flow, &first.planned.work, &before.nodes, also, &mut deployment.facts).await;
-            for name in
-                missing(&first.planned.work, &before.nodes).into_keys().filter(|it| Plugin::is_managed(it))
-            {
-                deployment.facts.rights.insert(name.clone(), plugins::rights(manager, &name, &logins).await);
-            }
-        }
-        let change = Box::pin(flow.check_on(manager, observed, &deployment.plan())).await;
-        let mut shown = change.planned.shown.clone();
+        deployment.facts.pins = labels::plan(connections, wanted, &deployment.specs(), observed).await;
+        deployment.facts.engines = switch::read(connections, deployment.specs().iter(), observed).await;
+        let before = deployment.labelled();
+        ask_nodes(connections, manager, &mut deployment, &before.members, &logins).await;
+        let draft = deployment.plan();
+        let decision =
+            gate::for_services(connections, manager, observed, &draft.change, Origin::Deployment(&draft))
+                .await;
+        let mut shown = decision.plan().planned.shown.clone();
         let transfers =
-            image::transfer::plan(flow, manager, change.verdict().needs.clone(), &logins, &mut shown).await;
-        shown.warnings.extend(about_names.filter(|_| !shown.images.is_empty()));
-        shown.warnings.extend(Box::pin(switch::drift(flow, wanted, &change.switch.containers)).await);
+            image::transfer::plan(connections, manager, decision.needs().clone(), &logins, &mut shown).await;
+        if !shown.images.is_empty() {
+            shown.warnings.extend(about_names);
+        }
+        shown
+            .warnings
+            .extend(Box::pin(switch::drift(connections, wanted, &decision.plan().switch.containers)).await);
         shown.join_findings();
+        // An image that cannot get to a node is a problem too.
+        let change = if shown.problems.is_empty() { decision.allowed() } else { None };
         Ok(Self {
             wanted,
             change,
@@ -116,6 +122,27 @@ impl<'a> Prepared<'a> {
     }
 }
 
+/// Adds what the nodes say about the services that a first plan changes.
+async fn ask_nodes(
+    connections: Connections<'_>,
+    manager: &Manager,
+    deployment: &mut Deployment<'_>,
+    members: &[Member],
+    logins: &Logins,
+) {
+    let first = deployment.plan();
+    if first.is_refused() {
+        return;
+    }
+    let work = &first.change.planned.work.clone();
+    let in_encrypted_networks = deployment.encrypted_networks(work, members).into_values().flatten();
+    hosts::ask(connections, work, members, in_encrypted_networks, &mut deployment.facts).await;
+    for name in missing(work, members).into_keys().filter(|name| Plugin::is_managed(name)) {
+        let plugin = plugins::with_rights(manager, &name, logins).await;
+        deployment.facts.plugins.insert(name, plugin);
+    }
+}
+
 pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> Result<u8, Failure> {
     let inventory = load(common)?;
     let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
@@ -123,13 +150,17 @@ pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> R
     let (flow, manager, observed) = Workflow::on_swarm(run).await?;
     let options = files.options(&read.1, false);
     let shown =
-        Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options, None).await?.shown;
-    let code = match () {
-        () if !shown.problems.is_empty() => exit::FAILED,
-        () if *exit_code && !shown.is_empty() => exit::PENDING,
-        () => exit::OK,
+        Prepared::make(flow.connections(), &manager, &observed, &read, files.resolve_image, &options, None)
+            .await?
+            .shown;
+    let code = if !shown.problems.is_empty() {
+        exit::FAILED
+    } else if *exit_code && !shown.is_empty() {
+        exit::PENDING
+    } else {
+        exit::OK
     };
-    flow.show_stack(&shown);
+    flow.run.show_stack(&shown);
     Ok(flow.end_on_swarm(code, None).await)
 }
 
@@ -142,18 +173,19 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
         && !arguments.trust_inventory
         && let Some(refusal) = served::behind(&flow.run, &manager).await
     {
-        flow.leave().await;
+        flow.connections().leave().await;
         return Err(Failure::new(exit::REFUSED, &refusal.message).help(refusal.help()));
     }
     let options = files.options(&read.1, detach);
     let prepared =
-        Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options, None).await?;
+        Prepared::make(flow.connections(), &manager, &observed, &read, files.resolve_image, &options, None)
+            .await?;
     let how =
         DeployMode { sends_logins: arguments.with_registry_auth.unwrap_or(true), limit: arguments.timeout };
     let code = match carry_out(&flow, &manager, &prepared, how).await {
         Ok(went_well) => exit::of(went_well),
         Err(failure) => {
-            flow.print_failure(&failure);
+            flow.run.print_failure(&failure);
             return Ok(flow.end_on_swarm(failure.code, None).await);
         }
     };
@@ -192,32 +224,34 @@ pub(crate) async fn carry_out(
     how: DeployMode,
 ) -> Result<bool, Failure> {
     let Prepared { wanted, change, shown, versions, contents, logins, transfers, before } = prepared;
-    let (planned, detach) = (&change.planned, change.detach);
-    if !flow.agree_on_stack(DO_THIS, shown) {
+    flow.run.show_stack(shown);
+    let Some(change) = change else { return Ok(false) };
+    if !flow.may_go_on(DO_THIS, shown.is_empty()) {
         return Ok(false);
     }
+    let StackChange { planned, detach, .. } = &**change;
     if shown.is_empty() && shown.unsettled.is_empty() {
         return Ok(true);
     }
-    image::pull::carry_out(flow, transfers, how.sends_logins).await?;
-    folders::make(flow, &shown.folders).await?;
-    plugins::install(flow, manager, planned, logins).await?;
-    let executor = flow.executor(manager, change, how.limit);
+    image::pull::carry_out(flow.connections(), transfers, how.sends_logins)
+        .await
+        .map_err(image::pull::before_any_change)?;
+    folders::make(flow.connections(), &shown.folders).await?;
+    plugins::install(flow.connections(), manager, planned, logins).await?;
+    let connections = flow.connections();
+    let executor = execute::executor(&connections, manager, change, how.limit);
     let deploy = Box::pin(executor.deploy(wanted, versions, contents, how.sends_logins.then_some(logins)));
-    let went_well = switch::around(flow, manager, change, deploy).await?;
-    labels::note_folders(flow, &shown.labels).await;
+    let went_well = switch::around(flow.connections(), manager, change, deploy).await?;
+    labels::note_folders(flow.connections(), &shown.labels).await;
     if went_well {
-        let observed = manager.observe().await?;
+        let observed = manager.snapshot().await?;
         stack::clean_as_planned(manager, shown, &observed).await;
         let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
-        image::replaced::remove(flow, &updated, before, &observed).await;
-        warn_of_anonymous(flow, planned, &observed).await;
+        image::replaced::remove(flow.connections(), &updated, before, &observed).await;
+        warn_of_anonymous(flow.connections(), planned, &observed).await;
         let floating = flow.run.inventory.floating().iter().map(|one| one.socket()).collect();
         let each = of_stack(&observed.services, &wanted.name).map(|service| {
-            (
-                tasks::name(service).to_owned(),
-                addresses::with_floating(skep_docker::Service(service), &observed, &floating),
-            )
+            (service.name().to_owned(), addresses::with_floating(service, &observed, &floating))
         });
         let addresses: BTreeMap<_, _> = each.filter(|(_, addresses)| !addresses.is_empty()).collect();
         if !addresses.is_empty() && !detach {
@@ -228,17 +262,15 @@ pub(crate) async fn carry_out(
 }
 
 /// Images declare most anonymous volumes, so those of a new service are only known when it runs.
-async fn warn_of_anonymous(flow: &Workflow<'_>, planned: &Planned, swarm: &Observed) {
+async fn warn_of_anonymous(connections: Connections<'_>, planned: &Planned, swarm: &SwarmSnapshot) {
     let new: Vec<_> =
         planned.work.iter().filter(|work| work.running.is_none()).map(|work| work.name()).collect();
-    let nodes = new
-        .iter()
-        .filter_map(|name| nodes_of(skep_docker::Service(swarm.service(name)?), swarm).pop_first())
-        .collect();
-    let found = task_files(flow, (new, nodes)).await.into_values().flat_map(|files| files.anonymous);
-    let found = found
-        .filter(|it| !planned.work.iter().any(|work| anonymous::is_kept(it, skep_docker::Spec(&work.spec))));
-    let lines =
-        found.map(|it| finding(Level::Warning, &anonymous::of_new(&it), flow.run.common.printer().stderr()));
-    std::collections::BTreeSet::from_iter(lines).iter().for_each(|line| flow.run.note(line));
+    let first_node = |name: &&str| swarm.runs_on(swarm.service(name)?).into_iter().map(Member::name).min();
+    let nodes = new.iter().filter_map(first_node).map(NodeName::from).collect();
+    let found = task_files(&connections, &new, &nodes).await.into_values().flat_map(|files| files.anonymous);
+    let found = found.filter(|it| !planned.work.iter().any(|work| anonymous::is_kept(it, &work.spec)));
+    let lines = found.map(|it| {
+        finding(Level::Warning, &anonymous::of_new(&it), connections.run.common.printer().stderr())
+    });
+    std::collections::BTreeSet::from_iter(lines).iter().for_each(|line| connections.run.note(line));
 }

@@ -3,13 +3,10 @@
 use std::io;
 
 use clap::Args;
-use serde_json::Value;
-use skep_docker::{Node, Task};
+use skep_docker::{SwarmSnapshot, Task, TaskState};
 use skep_engine::{Api, SOCKET, take_frame};
 use skep_event::Command;
 use skep_plan::cluster::Choices;
-use skep_stack::plan::Observed;
-use skep_stack::tasks::{name, node_name, should_run, state};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::run::failure::Failure;
@@ -38,8 +35,8 @@ pub(crate) struct Exec {
 pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackExec)?;
-    let (mut session, _, observed) = manager::connect(&run).await?;
-    let (task, node) = task(&observed, &arguments.service, &run.choices)?;
+    let (mut session, _, swarm) = manager::connect(&run).await?;
+    let (task, node) = task(&swarm, &arguments.service, &run.choices)?;
     if session.node().0 != node {
         session.finish().await;
         let unknown = || Failure::failed(format!("the task runs on {node}, which is not in the inventory"));
@@ -48,7 +45,7 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
     }
     let api = Api::new(session.dialer(SOCKET));
     let code = tokio::select! {
-            code = attach(&api, Task(task).container_id().unwrap_or_default(), arguments) => code,
+            code = attach(&api, task.container_id().unwrap_or_default(), arguments) => code,
             () = run.stop.asked() => Ok(exit::INTERRUPTED),
     };
     session.finish().await;
@@ -57,29 +54,30 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
 
 /// A task with a container, and its node. One that is not healthy yet is the last choice.
 fn task<'o>(
-    observed: &'o Observed,
+    swarm: &'o SwarmSnapshot,
     written: &str,
     choices: &Choices,
-) -> Result<(&'o Value, &'o str), Failure> {
+) -> Result<(&'o Task, &'o str), Failure> {
     let (rest, node) = written.split_once('@').unwrap_or((written, ""));
     let (service, slot) = rest.split_once('.').unwrap_or((rest, ""));
-    let service = select::service(observed.services.iter().collect(), service)?;
-    let tasks = observed
-        .tasks_of(service)
-        .filter(|task| observed.is_alive(task) && ["running", "starting"].contains(&state(task)));
-    let tasks = tasks.filter(|task| {
-        slot.is_empty() || slot.parse::<u64>().is_ok_and(|slot| Task(task).slot() == Some(slot))
+    let service = select::service(swarm.services.iter().collect(), service)?;
+    let tasks = swarm.tasks_of(service).filter(|task| {
+        swarm.is_alive(task) && matches!(task.state(), TaskState::Running | TaskState::Starting)
     });
-    let placed = tasks.filter_map(|task| Some((task, observed.node_of(task)?)));
-    let placed = placed.filter(|(_, own)| ["", node_name(own), Node(own).hostname()].contains(&node));
+    let tasks = tasks
+        .filter(|task| slot.is_empty() || slot.parse::<u64>().is_ok_and(|slot| task.slot() == Some(slot)));
+    let placed = tasks.filter_map(|task| Some((task, swarm.member_of(task)?)));
+    let placed = placed.filter(|(_, own)| ["", own.name(), own.hostname()].contains(&node));
     let best = placed
-        .map(|(task, own)| (task, node_name(own)))
+        .map(|(task, own)| (task, own.name()))
         .filter(|(_, node)| choices.includes(&(*node).into()))
-        .min_by_key(|(task, node)| (!should_run(task), state(task) != "running", Task(task).slot(), *node));
+        .min_by_key(|(task, node)| {
+            (!task.should_run(), task.state() != TaskState::Running, task.slot(), *node)
+        });
     let place = if choices.limit.is_some() { " on the nodes of `--limit`" } else { "" };
     best.ok_or_else(|| {
         Failure::failed(format!("`{written}` has no running task{place}"))
-            .help(format!("see `skep status` and `skep stack logs {}`", name(service)))
+            .help(format!("see `skep status` and `skep stack logs {}`", service.name()))
     })
 }
 

@@ -6,8 +6,8 @@ use skep_base::words::shell_word;
 use skep_exec::fleet::HostSession;
 use skep_stack::plan::Folder;
 
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
-use crate::run::workflow::Workflow;
 
 /// Shell function that creates a folder. Users of a share can replace any part of the path by a link, at any moment. So
 /// it enters each part, checks where it is, and then changes only its working directory.
@@ -27,12 +27,14 @@ make() {
 const MOST_PRINTED: u64 = 64 << 10;
 
 /// Creates folders in shares. Each gets the owner and mode of the folder that it is in.
-pub(crate) async fn make(flow: &Workflow<'_>, folders: &[Folder]) -> Result<(), Failure> {
+pub(crate) async fn make(connections: Connections<'_>, folders: &[Folder]) -> Result<(), Failure> {
     let make = async |session: &HostSession| {
         let own = folders.iter().filter(|folder| folder.node == *session.node());
         session.output_of(&script(own.map(|folder| folder.path.as_path())), MOST_PRINTED).await
     };
-    for (node, made) in flow.on_nodes(|node| folders.iter().any(|folder| folder.node == *node), make).await {
+    for (node, made) in
+        connections.on_nodes(|node| folders.iter().any(|folder| folder.node == *node), make).await
+    {
         made.map_err(|fault| Failure::failed(format!("cannot create a folder on {node}: {fault}")))?;
     }
     Ok(())

@@ -1,30 +1,30 @@
 //! Checks that the nodes have what a stack needs. Asks only nodes on which its changed services run or publish ports.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use serde_json::Value;
 use skep_agent::facts::Support;
-use skep_agent::facts::hardware::DataDisk;
+use skep_agent::facts::hardware::Hardware;
 use skep_agent::resource::{Key, Observed, directory};
+use skep_docker::Member;
 use skep_exec::fleet::HostSession;
-use skep_gate::Paths;
 use skep_gate::deployment::DeploymentFacts;
+use skep_gate::{Paths, Survey};
 use skep_inventory::model::NodeName;
 use skep_stack::hosts::{HostAnswer, Question, questions};
 use skep_stack::plan::ServiceChange;
 use skep_stack::{listeners, plugins, trial};
 
-use crate::run::workflow::Workflow;
+use crate::run::connections::Connections;
 
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
 /// Adds the answers of the nodes to the facts, and those of the nodes `also`. Ignores nodes that do not answer.
 pub(crate) async fn ask(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     work: &[ServiceChange],
-    members: &[Value],
+    members: &[Member],
     also: impl Iterator<Item = NodeName>,
     facts: &mut DeploymentFacts,
 ) {
@@ -33,25 +33,23 @@ pub(crate) async fn ask(
         questions.entry(node).or_default();
     }
     let ask = async |session: &HostSession| Ok(look(session, questions[session.node()].clone()).await);
-    for (node, answer) in flow.on_nodes(|node| questions.contains_key(node), ask).await {
-        let Ok(Some((answer, disks))) = answer else { continue };
-        facts.disks.extend(disks.into_iter().map(|disk| (node.clone(), disk)));
+    for (node, answer) in connections.on_nodes(|node| questions.contains_key(node), ask).await {
+        let Ok(Some((answer, hardware))) = answer else { continue };
+        facts.hardware.insert(node.clone(), hardware);
         facts.hosts.insert(node, answer);
     }
 }
 
-/// Those of these paths that do not exist. Ignores nodes that do not answer.
-pub(crate) async fn absent(flow: &Workflow<'_>, paths: &Paths) -> Paths {
+/// Looks for these paths. Leaves out the nodes that do not answer.
+pub(crate) async fn survey(connections: Connections<'_>, paths: &Paths) -> BTreeMap<NodeName, Survey> {
     let ask = async |session: &HostSession| {
-        let survey =
+        let found =
             session.survey(paths[session.node()].iter().cloned().map(Key::Directory).collect()).await?;
-        Ok(BTreeSet::from_iter(survey.observed.into_iter().filter_map(if_absent)))
+        let absent = found.observed.into_iter().filter_map(if_absent).collect();
+        Ok(Survey { absent, hardware: found.facts.surroundings.hardware })
     };
-    let answers = flow.on_nodes(|node| paths.contains_key(node), ask).await;
-    answers
-        .into_iter()
-        .filter_map(|(node, found)| Some((node, found.ok().filter(|it| !it.is_empty())?)))
-        .collect()
+    let answers = connections.on_nodes(|node| paths.contains_key(node), ask).await;
+    answers.into_iter().filter_map(|(node, survey)| Some((node, survey.ok()?))).collect()
 }
 
 fn if_absent<E>(answer: (Key, Result<Observed, E>)) -> Option<PathBuf> {
@@ -62,7 +60,7 @@ fn if_absent<E>(answer: (Key, Result<Observed, E>)) -> Option<PathBuf> {
 }
 
 /// Looks for the paths on a node, and tries the volumes.
-async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, Vec<DataDisk>)> {
+async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, Hardware)> {
     let Question { paths, volumes } = question;
     let survey = session.survey(paths.into_iter().map(Key::Directory).collect());
     let script = [listeners::SCRIPT, plugins::SCRIPT].join("\n");
@@ -85,6 +83,6 @@ async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, 
     let plugins = printed.as_deref().map(plugins::programs);
     Some((
         HostAnswer { missing, lacks_ip_vs, lacks_esp, listeners, plugins, volumes },
-        survey.facts.surroundings.hardware.disks,
+        survey.facts.surroundings.hardware,
     ))
 }

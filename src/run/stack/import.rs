@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use skep_base::words::{list, typed_word};
-use skep_docker::{Labels, Node, Service};
+use skep_docker::SwarmSnapshot;
 use skep_event::Command;
 use skep_exec::apply::stack::{self, Manager, Resolve};
 use skep_import::inventory::{stack_entry, with_stack};
@@ -13,13 +13,14 @@ use skep_import::stack::{Imported, import};
 use skep_inventory::edit::EditError;
 use skep_inventory::model::NodeName;
 use skep_stack::login::Logins;
-use skep_stack::plan::{Observed, Options, of_stack};
+use skep_stack::plan::{Options, of_stack};
 use skep_view::report::{Level, finding};
 use skep_volumes::renames::outside;
 
 use super::deploy::Prepared;
 use super::options::Sources;
 use super::{containers, new_folder, own_files, project};
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::{known_nodes, load};
 use crate::run::inventory_change::{InventoryChange, push_advice};
@@ -39,9 +40,9 @@ pub(crate) struct Wanted<'a> {
 }
 
 /// The names of the services that are in no stack.
-pub(crate) fn lone_services(swarm: &Observed) -> Vec<&str> {
-    let lone = swarm.services.iter().filter(|service| Labels::of(service).stack().is_none());
-    lone.map(|service| Service(service).spec().name()).collect()
+pub(crate) fn lone_services(swarm: &SwarmSnapshot) -> Vec<&str> {
+    let lone = swarm.services.iter().filter(|service| service.labels().stack().is_none());
+    lone.map(|service| service.spec().name()).collect()
 }
 
 pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Failure> {
@@ -67,12 +68,12 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
     let run = Run::about_services(common, &inventory, Command::StackDiff, false)?;
     let (flow, manager, swarm) = Workflow::on_swarm(run).await?;
     let imported = async {
-        let (stack, imported) = Box::pin(files_of(&flow, &manager, &swarm, wanted)).await?;
+        let (stack, imported) = Box::pin(files_of(flow.connections(), &manager, &swarm, wanted)).await?;
         if flow.run.stop.is_asked() {
             return Err(Failure::failed("stopped before anything was written"));
         }
         let folder = wanted.into.map_or_else(|| Path::new("stacks").join(&stack), Path::to_owned);
-        save(&flow, &imported, &beside.join(&folder))?;
+        save(&flow.run, &imported, &beside.join(&folder))?;
         let paths = |files: &[String]| files.iter().map(|file| beside.join(&folder).join(file)).collect();
         let sources = Sources {
             compose_file: paths(&imported.compose_files),
@@ -80,9 +81,17 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
             ..Sources::default()
         };
         let read = project::read(common, Some(&inventory), Some(&stack), &sources)?;
-        let plan = Prepared::make(&flow, &manager, &swarm, &read, Resolve::Always, &Options::default(), None)
-            .await?
-            .shown;
+        let plan = Prepared::make(
+            flow.connections(),
+            &manager,
+            &swarm,
+            &read,
+            Resolve::Always,
+            &Options::default(),
+            None,
+        )
+        .await?
+        .shown;
         if plan.problems.is_empty() {
             flow.run
                 .note(inventory_change(common, &stack, &stack_entry(&stack, &folder, &imported))?.write()?);
@@ -93,7 +102,7 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
     };
     let code = match imported.await {
         Ok(plan) => {
-            flow.show_stack(&plan);
+            flow.run.show_stack(&plan);
             match (plan.problems.is_empty(), plan.is_empty()) {
                 (false, _) => {
                     flow.run.note("the stack is not in the inventory, because `skep up` would refuse it")
@@ -106,7 +115,7 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
             exit::of(plan.problems.is_empty())
         }
         Err(failure) => {
-            flow.print_failure(&failure);
+            flow.run.print_failure(&failure);
             failure.code
         }
     };
@@ -142,12 +151,12 @@ fn inventory_change<'c>(
 
 /// The name of the stack, and its files.
 async fn files_of(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
-    swarm: &Observed,
+    swarm: &SwarmSnapshot,
     wanted: &Wanted<'_>,
 ) -> Result<(String, Imported), Failure> {
-    let (name, inventory) = (wanted.name, flow.run.inventory);
+    let (name, inventory) = (wanted.name, connections.run.inventory);
     if outside(swarm, inventory).contains(name) && wanted.from.is_none() {
         if wanted.new_name.is_some() {
             let help = "import it under its name; `was` in the inventory renames it later";
@@ -160,13 +169,14 @@ async fn files_of(
         return Ok((name.to_owned(), imported));
     }
     let (engines, faults) =
-        containers::read(flow, |node| wanted.from.is_none_or(|from| from == node), Some(name)).await;
+        containers::read(connections, |node| wanted.from.is_none_or(|from| from == node), Some(name)).await;
     let found = Vec::from_iter(
         engines.iter().flat_map(|engine| engine.projects(inventory)).filter(|it| it.name == name),
     );
     match (&found[..], faults.into_iter().next()) {
         ([project], _) => {
-            of_containers(flow, manager, swarm, project, &plain_name(wanted.new_name.unwrap_or(name))).await
+            of_containers(connections, manager, swarm, project, &plain_name(wanted.new_name.unwrap_or(name)))
+                .await
         }
         ([], _) if lone_services(swarm).contains(&name) => Err(lone_service(name)),
         ([], Some((node, fault))) => Err(Failure::new(
@@ -198,26 +208,26 @@ fn lone_service(name: &str) -> Failure {
 }
 
 async fn of_containers(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
-    swarm: &Observed,
+    swarm: &SwarmSnapshot,
     project: &Project<'_>,
     stack: &str,
 ) -> Result<(String, Imported), Failure> {
     let (name, node, obstacles) = (project.name, &project.engine.node, project.obstacles());
     let refused = |message: String| Failure::new(exit::REFUSED, message);
-    if let Some(owner) = containers::Replaced::read(flow.run.inventory, swarm).stack_of(project) {
+    if let Some(owner) = containers::Replaced::read(connections.run.inventory, swarm).stack_of(project) {
         return Err(Failure::told(
             exit::OK,
             format!("Nothing to do: the stack {owner} replaces {name} on {node}."),
         ));
     }
     if !obstacles.is_empty() {
-        let printer = flow.run.common.printer();
-        obstacles.iter().for_each(|one| flow.run.note(&finding(Level::Error, one, printer.stderr())));
+        let printer = connections.run.common.printer();
+        obstacles.iter().for_each(|one| connections.run.note(&finding(Level::Error, one, printer.stderr())));
         return Err(refused(format!("{name} cannot become a stack, and keeps running as it is")));
     }
-    if swarm.nodes.iter().all(|member| Node(member).inventory_name() != Some(&node.0)) {
+    if swarm.members.iter().all(|member| member.inventory_name() != Some(&node.0)) {
         return Err(refused(format!("{name} runs on {node}, which skep has not made a member yet"))
             .help("run `skep up` first"));
     }
@@ -228,25 +238,25 @@ async fn of_containers(
     let registries = &stack::images(manager, &project.images(), &Logins::of_environment()).await;
     let own = match project.origin() {
         Some(Ok(origin)) => {
-            Some(Box::pin(own_files::import(flow, project, &origin, (stack, registries))).await)
+            Some(Box::pin(own_files::import(connections, project, &origin, (stack, registries))).await)
         }
         other => other.and_then(Result::err).map(Err),
     };
     if let Some(Err(why)) = &own {
-        flow.run.note(&format!(
+        connections.run.note(&format!(
             "skep writes a file from the containers, and does not copy the project's own files: {why}"
         ));
     }
     Ok((stack.to_owned(), own.and_then(Result::ok).unwrap_or_else(|| project.import(stack, registries))))
 }
 
-fn save(flow: &Workflow<'_>, imported: &Imported, folder: &Path) -> Result<(), Failure> {
+fn save(run: &Run<'_>, imported: &Imported, folder: &Path) -> Result<(), Failure> {
     new_folder::write(folder, &imported.files)?;
-    flow.run.note(&format!("wrote {} to {}", list(&Vec::from_iter(imported.files.keys())), folder.display()));
-    let printer = flow.run.common.printer();
+    run.note(&format!("wrote {} to {}", list(&Vec::from_iter(imported.files.keys())), folder.display()));
+    let printer = run.common.printer();
     imported
         .warnings
         .iter()
-        .for_each(|warning| flow.run.note(&finding(Level::Warning, warning, printer.stderr())));
+        .for_each(|warning| run.note(&finding(Level::Warning, warning, printer.stderr())));
     Ok(())
 }

@@ -6,10 +6,8 @@ use clap::Args;
 use jiff::Timestamp;
 use regex_lite::Regex;
 use serde_json::json;
-use skep_docker::id;
 use skep_event::Command;
 use skep_exec::apply::stack::{LogRange, Manager, logs};
-use skep_stack::tasks::name;
 use skep_view::report::{Printer, Tone, printable};
 use skep_watch::details::LogLine;
 
@@ -66,7 +64,7 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
             sessions.push(manager::connect(&run).await?.0);
         }
         let own = Manager::new(&sessions[number / LOGS_PER_CONNECTION]);
-        opened.push((name(service).to_owned(), logs(own.api(), id(service), range).await?));
+        opened.push((service.name().to_owned(), logs(own.api(), service.id(), range).await?));
     }
     let mut merged = MergedLogs::new(opened, range, arguments.grep.clone(), (manager, Arc::new(observed)));
     let printer = common.printer();

@@ -8,12 +8,10 @@ use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream, SelectAll};
 use jiff::Timestamp;
 use regex_lite::Regex;
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Node, Task};
+use skep_docker::{Member, SwarmSnapshot};
 use skep_exec::apply::stack::{Line, LogRange, Logs, Manager};
-use skep_stack::plan::Observed;
-use skep_stack::tasks::{is_down, node_name, task_name};
+use skep_stack::tasks::task_name;
 use skep_watch::details::LogLine;
 use tokio::time::{Instant, sleep_until};
 
@@ -42,7 +40,7 @@ pub(crate) enum Next {
 pub(crate) struct MergedLogs {
     logs: SelectAll<BoxStream<'static, (String, Line)>>,
     manager: Manager,
-    observed: Arc<Observed>,
+    swarm: Arc<SwarmSnapshot>,
     follows: bool,
     wanted: Option<Regex>,
     /// How long to wait for a line, and what to say then.
@@ -60,9 +58,9 @@ impl MergedLogs {
         logs: Vec<(String, Logs)>,
         range: LogRange,
         wanted: Option<Regex>,
-        (manager, observed): (Manager, Arc<Observed>),
+        (manager, swarm): (Manager, Arc<SwarmSnapshot>),
     ) -> Self {
-        let silence = match &nodes_down(&logs, &observed)[..] {
+        let silence = match &nodes_down(&logs, &swarm)[..] {
             [] => (SILENCE, "a node has not sent all its lines".to_owned()),
             nodes => (EXPECTED_SILENCE, format!("the lines of {} are missing", list(nodes))),
         };
@@ -72,7 +70,7 @@ impl MergedLogs {
         let logs = stream::select_all(logs.into_iter().map(|log| stream::unfold(log, next).boxed()));
         let (begun, due, (origins, lines)) =
             (Timestamp::now(), Instant::now() + silence.0, Default::default());
-        Self { logs, manager, observed, follows: range.follow, wanted, silence, begun, due, origins, lines }
+        Self { logs, manager, swarm, follows: range.follow, wanted, silence, begun, due, origins, lines }
     }
 
     pub(crate) async fn next(&mut self) -> Next {
@@ -116,30 +114,27 @@ impl MergedLogs {
 
     /// The task that printed a line, and its node. Asks the manager about a task that is new.
     async fn origin(&mut self, service: &str, line: &Line) -> (String, String) {
-        fn find<'v>(all: &'v [Value], id: &str) -> &'v Value {
-            all.iter().find(|one| skep_docker::id(one) == id).unwrap_or(&Value::Null)
-        }
         let [task, node] = ["com.docker.swarm.task.id", "com.docker.swarm.node.id"]
             .map(|label| line.labels.get(label).map_or("", String::as_str));
         if !self.origins.contains_key(task) {
-            if find(&self.observed.tasks, task).is_null()
-                && let Ok(now) = self.manager.apart().running().await
+            if self.swarm.tasks.iter().all(|known| known.id() != task)
+                && let Ok(now) = self.manager.apart().task_snapshot().await
             {
-                self.observed = Arc::new(now);
+                self.swarm = Arc::new(now);
             }
-            let node = Some(Node(find(&self.observed.nodes, node)).hostname())
-                .filter(|name| !name.is_empty())
-                .unwrap_or("?");
-            let name = task_name(service, find(&self.observed.tasks, task));
+            let member = self.swarm.members.iter().find(|member| member.id() == node);
+            let node = member.map(Member::hostname).filter(|name| !name.is_empty()).unwrap_or("?");
+            let known = self.swarm.tasks.iter().find(|known| known.id() == task);
+            let name = known.map_or_else(|| service.to_owned(), |known| task_name(service, known));
             self.origins.insert(task.to_owned(), (name, node.to_owned()));
         }
         self.origins[task].clone()
     }
 }
 
-fn nodes_down<'o>(logs: &[(String, Logs)], observed: &'o Observed) -> Vec<&'o str> {
-    let services = logs.iter().filter_map(|(name, _)| observed.service(name));
-    let tasks: Vec<_> = services.flat_map(|service| observed.tasks_of(service)).collect();
-    let used = observed.nodes.iter().filter(|node| tasks.iter().any(|task| Task(task).is_on(Node(node))));
-    used.filter(|node| is_down(node)).map(node_name).collect()
+fn nodes_down<'o>(logs: &[(String, Logs)], swarm: &'o SwarmSnapshot) -> Vec<&'o str> {
+    let services = logs.iter().filter_map(|(name, _)| swarm.service(name));
+    let tasks: Vec<_> = services.flat_map(|service| swarm.tasks_of(service)).collect();
+    let used = swarm.members.iter().filter(|node| tasks.iter().any(|task| task.is_on(node)));
+    used.filter(|node| node.is_down()).map(Member::name).collect()
 }

@@ -20,7 +20,7 @@ pub(super) fn write(folder: &Path, files: &BTreeMap<String, File>) -> Result<(),
     create(folder, files).map_err(|error| match error.kind() {
         io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::AlreadyExists | io::ErrorKind::NotADirectory => {
             Failure::new(exit::REFUSED, format!("{} exists, and skep overwrites no file", folder.display()))
-                .help("choose another folder with `--into FOLDER`")
+                .help("if it is from an import that has failed, remove it; or choose another folder with `--into FOLDER`")
         }
         _ => Failure::failed(format!("cannot write {}: {error}", folder.display())),
     })

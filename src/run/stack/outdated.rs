@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use skep_base::words::list;
-use skep_docker::{Service, Spec};
+use skep_docker::{Spec, SwarmSnapshot};
 use skep_exec::apply::stack::Manager;
 use skep_exec::download::Registries;
 use skep_exec::fleet::HostSession;
@@ -12,9 +12,8 @@ use skep_http::Repository;
 use skep_plan::cluster::Finding;
 use skep_stack::image::Image;
 use skep_stack::login::Logins;
-use skep_stack::plan::{Observed, advice};
+use skep_stack::plan::advice;
 use skep_stack::pushed;
-use skep_stack::tasks::name;
 
 #[derive(Default)]
 pub(crate) struct Outdated {
@@ -31,17 +30,21 @@ pub(crate) struct Outdated {
 }
 
 /// Asks the registries from this computer. An engine would download the manifest, which Docker Hub counts as a pull.
-pub(crate) async fn find(manager: &Manager, session: Option<&HostSession>, observed: &Observed) -> Outdated {
+pub(crate) async fn find(
+    manager: &Manager,
+    session: Option<&HostSession>,
+    swarm: &SwarmSnapshot,
+) -> Outdated {
     let mut tags: BTreeMap<String, Vec<(&str, String)>> = BTreeMap::new();
     let (mut outdated, logins) = (Outdated::default(), Logins::of_environment());
-    for service in &observed.services {
-        let spec = Service(service).spec();
+    for service in &swarm.services {
+        let spec = service.spec();
         match followed_tag(spec) {
             // No registry has the images of `skep image push`.
-            Some((tag, _)) if pushed::find(observed, &tag).is_some() => {}
-            Some((tag, digest)) => tags.entry(tag).or_default().push((name(service), digest)),
+            Some((tag, _)) if pushed::find(swarm, &tag).is_some() => {}
+            Some((tag, digest)) => tags.entry(tag).or_default().push((service.name(), digest)),
             None if Image::read(spec.image()).exact_digest().is_none() => {
-                outdated.unpinned.push(name(service).to_owned())
+                outdated.unpinned.push(service.name().to_owned())
             }
             None => {}
         }
@@ -72,7 +75,7 @@ pub(crate) async fn find(manager: &Manager, session: Option<&HostSession>, obser
 }
 
 /// The image of a stack's service with its tag, and the digest that runs. None if its file names a digest.
-pub(crate) fn followed_tag(spec: Spec<'_>) -> Option<(String, String)> {
+pub(crate) fn followed_tag(spec: &Spec) -> Option<(String, String)> {
     spec.written_image().filter(|written| !written.contains('@'))?;
     let image = Image::read(spec.image());
     let (tag, digest) = (Some(image.written_tag()?.to_owned()), image.exact_digest()?);

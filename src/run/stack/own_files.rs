@@ -17,7 +17,7 @@ use skep_stack::plan::Images;
 
 use super::options::Sources;
 use super::project;
-use crate::run::workflow::Workflow;
+use crate::run::connections::Connections;
 
 /// The largest file, in bytes.
 const MOST_BYTES: u64 = 4 << 20;
@@ -27,7 +27,7 @@ const MOST_FILES: usize = 200;
 
 /// The error says why the files cannot be used.
 pub(super) async fn import(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     found: &Project<'_>,
     origin: &Origin,
     (stack, registries): (&str, &Images),
@@ -36,13 +36,13 @@ pub(super) async fn import(
         .permissions(Permissions::from_mode(0o700))
         .tempdir()
         .map_err(|error| error.to_string())?;
-    let here = Copies { inventory: flow.run.inventory, stack, folder: scratch.path(), origin };
+    let here = Copies { inventory: connections.run.inventory, stack, folder: scratch.path(), origin };
     let (mut files, mut tried) = (BTreeMap::new(), BTreeSet::new());
     let mut asked = BTreeSet::from_iter(origin.compose_files.iter().cloned().chain([".env".to_owned()]));
     // A file names others, so they are known only one after another.
     let own = loop {
         for path in &asked - &tried {
-            match fetch(flow, found, &origin.folder.join(&path)).await {
+            match fetch(connections, found, &origin.folder.join(&path)).await {
                 Some(content) => drop(files.insert(path.clone(), here.save(&path, content)?)),
                 None if origin.compose_files.contains(&path) => {
                     return Err(format!(
@@ -78,10 +78,10 @@ pub(super) async fn import(
 }
 
 /// None if it is not a file that can be read.
-async fn fetch(flow: &Workflow<'_>, found: &Project<'_>, path: &Path) -> Option<Vec<u8>> {
+async fn fetch(connections: Connections<'_>, found: &Project<'_>, path: &Path) -> Option<Vec<u8>> {
     let script = format!("test -f {0} && cat {0}", shell_word(path.to_str().filter(|_| path.is_absolute())?));
     let read = async |session: &HostSession| session.output_of(&script, MOST_BYTES).await;
-    Box::pin(flow.on_nodes(|node| *node == found.engine.node, read)).await.pop()?.1.ok()
+    Box::pin(connections.on_nodes(|node| *node == found.engine.node, read)).await.pop()?.1.ok()
 }
 
 /// The files in a temporary folder that only the user can read.

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
 use skep_agent::host::Fault;
 use skep_base::words::shell_word;
 use skep_exec::apply::stack::Manager;
@@ -14,8 +13,8 @@ use skep_stack::plan::Planned;
 use skep_stack::plugins::{Plugin, missing};
 use tokio::time::sleep;
 
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
-use crate::run::workflow::Workflow;
 
 /// How long managers may take to hear of new plugins. Nodes report theirs every 20 seconds.
 const KNOWN: Duration = Duration::from_secs(45);
@@ -23,14 +22,21 @@ const KNOWN: Duration = Duration::from_secs(45);
 /// The most that the first use of a plugin may print, in bytes.
 const MOST_PRINTED: u64 = 64 << 10;
 
-pub(in crate::run) async fn rights(manager: &Manager, name: &str, logins: &Logins) -> Result<Value, String> {
+/// A plugin with the rights that it wants, or why these are not known.
+pub(in crate::run) async fn with_rights(
+    manager: &Manager,
+    name: &str,
+    logins: &Logins,
+) -> Result<Plugin, String> {
     let login = logins.to(&Image::read(name).registry);
-    manager.api().plugin_rights(name, login.as_ref()).await.map_err(|error| error.to_string())
+    let rights =
+        manager.api().plugin_rights(name, login.as_ref()).await.map_err(|error| error.to_string())?;
+    Ok(Plugin { rights, ..Plugin::without_rights(name) })
 }
 
 /// Installs the missing plugins, and waits until the swarm knows them.
 pub(crate) async fn install(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
     planned: &Planned,
     logins: &Logins,
@@ -38,13 +44,13 @@ pub(crate) async fn install(
     for plugin in &planned.shown.plugins {
         let login = logins.to(&Image::read(&plugin.name).registry);
         let install = async |session: &HostSession| one(session, plugin, login.as_ref()).await;
-        for (node, done) in flow.on_nodes(|node| plugin.nodes.contains(node), install).await {
+        for (node, done) in connections.on_nodes(|node| plugin.nodes.contains(node), install).await {
             done.map_err(|fault| does_not_work(plugin, &node, &fault))?;
         }
     }
     let deadline = Instant::now() + KNOWN;
-    while !planned.shown.plugins.is_empty() && Instant::now() < deadline && !flow.run.stop.is_asked() {
-        if missing(&planned.work, &manager.api().list("list the nodes", "/nodes").await?).is_empty() {
+    while !planned.shown.plugins.is_empty() && Instant::now() < deadline && !connections.run.stop.is_asked() {
+        if missing(&planned.work, &manager.api().members().await?).is_empty() {
             break;
         }
         sleep(Duration::from_millis(500)).await;

@@ -1,8 +1,8 @@
 //! `skep stack rollback` and `skep stack restart`: change services without their files.
 
-use skep_docker::Service;
 use skep_event::Command;
-use skep_gate::StackChange;
+use skep_exec::apply::stack::change::StackExecutor;
+use skep_gate::{Origin, StackChange};
 
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -11,13 +11,13 @@ use crate::run::options::Common;
 use crate::run::stack::options::Services;
 use crate::run::stack::select;
 use crate::run::workflow::Workflow;
+use crate::run::{execute, gate};
 
 pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRollback).await?;
     let services = select::services(&swarm, &arguments.stack, &arguments.services)?.into_iter();
-    let change =
-        StackChange::replace(services.filter_map(|it| Some((it, Service(it).previous()?.0.clone()))), &swarm);
+    let change = StackChange::replace(services.filter_map(|it| Some((it, it.previous()?.clone()))), &swarm);
     if change.planned.work.is_empty() {
         let failure =
             Failure::failed(format!("no chosen service of `{}` has a previous version", arguments.stack));
@@ -25,10 +25,15 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
             failure.help("swarms keep one previous version per service; deploy the old files instead")
         );
     }
-    let change = flow.check_on(&manager, &swarm, &change).await;
-    let executor = flow.executor(&manager, &change, arguments.timeout);
-    let went_well = flow.agree_on_stack("Roll back to this?", &change.planned.shown)
-        && flow.with_images(&executor, executor.roll_back()).await;
+    let connections = flow.connections();
+    let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
+    let roll_back = async |executor: &StackExecutor<'_>| executor.roll_back().await;
+    let went_well = match flow.agree_on_services("Roll back to this?", decision) {
+        Some(change) => {
+            execute::with_images(connections, &manager, &change, arguments.timeout, roll_back).await
+        }
+        None => false,
+    };
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
 }
 
@@ -36,9 +41,15 @@ pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8,
     let inventory = load_without_files(common)?;
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRestart).await?;
     let services = select::services(&swarm, &arguments.stack, &arguments.services)?;
-    let change = flow.check_on(&manager, &swarm, &StackChange::restart(&services, &swarm)).await;
-    let executor = flow.executor(&manager, &change, arguments.timeout);
-    let went_well = flow.agree_on_stack("Restart this?", &change.planned.shown)
-        && flow.with_images(&executor, executor.replace(None)).await;
+    let change = StackChange::restart(&services, &swarm);
+    let connections = flow.connections();
+    let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
+    let replace = async |executor: &StackExecutor<'_>| executor.replace(None).await;
+    let went_well = match flow.agree_on_services("Restart this?", decision) {
+        Some(change) => {
+            execute::with_images(connections, &manager, &change, arguments.timeout, replace).await
+        }
+        None => false,
+    };
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
 }

@@ -4,90 +4,101 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, stream};
-use serde_json::Value;
 use skep_base::words::{list, typed_word};
-use skep_docker::{Container, Spec};
+use skep_docker::{Container, Spec, SwarmSnapshot};
 use skep_engine::{Api, Error};
 use skep_event::{Command, Event};
 use skep_exec::apply::millis;
 use skep_exec::apply::stack::Manager;
-use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask, other_owner};
-use skep_gate::{Checked, StackChange, Subject};
-use skep_inventory::model::NodeName;
+use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask, replaced_by_other_stack};
+use skep_gate::{Allowed, Decision, Origin, StackChange};
+use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
-use skep_stack::plan::{Observed, StackPlan, of_stack};
+use skep_stack::plan::{StackPlan, advice, of_stack};
 use skep_stack::replaces;
 use skep_view::report::{Level, finding};
 
 use super::options::Sources;
 use super::{START_LIMIT, project};
+use crate::run::connections::Connections;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::image::ask_engines;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
+use crate::run::{execute, gate};
 
 /// How many containers stop at once. Each needs a channel, and sshd allows ten on one connection.
 const AT_ONCE: usize = 5;
 
 /// Lists the containers that these services may replace. Most services replace none, and no node is asked then.
 pub(super) async fn read<'s>(
-    flow: &Workflow<'_>,
-    specs: impl Iterator<Item = &'s Value>,
-    swarm: &Observed,
+    connections: Connections<'_>,
+    specs: impl Iterator<Item = &'s Spec>,
+    swarm: &SwarmSnapshot,
 ) -> Engines {
     let nodes = nodes_to_ask(specs, swarm);
     let ask = async |_: &_, api: &Api| {
         Ok(Contents {
-            containers: api.containers().await?,
-            images: api.list("list the images", "/images/json").await?,
-            networks: api.list("list the networks", "/networks").await?,
+            containers: api.all_containers().await?,
+            images: api.stored_images().await?,
+            networks: api.objects("list the networks", "/networks").await?,
         })
     };
-    let answers = Box::pin(ask_engines(flow, |node| nodes.contains(node), ask)).await;
+    let answers = Box::pin(ask_engines(connections, |node| nodes.contains(node), ask)).await;
     answers.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect()
 }
 
 /// The warnings for services that would not run as the containers that stop for them.
-pub(super) async fn drift(flow: &Workflow<'_>, stack: &Stack, old: &[OldContainer]) -> Vec<Finding> {
-    let (engines, _) =
-        super::containers::read(flow, |node| old.iter().any(|it| it.node == *node), None).await;
-    let projects = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(flow.run.inventory)));
-    let specs = stack.services.iter().map(|service| Spec(&service.spec));
+pub(super) async fn drift(connections: Connections<'_>, stack: &Stack, old: &[OldContainer]) -> Vec<Finding> {
+    let (engines, faults) =
+        super::containers::read(connections, |node| old.iter().any(|it| it.node == *node), None).await;
+    let projects =
+        Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(connections.run.inventory)));
+    let specs = stack.services.iter().map(|service| service.spec());
     let switched =
-        specs.filter(|spec| replaces::of(*spec).any(|own| old.iter().any(|it| it.name == own.name)));
-    switched.filter_map(|spec| projects.iter().find_map(|project| project.drift(spec))).collect()
+        specs.filter(|spec| replaces::of(spec).any(|own| old.iter().any(|it| it.name == own.name)));
+    let drifted = switched.filter_map(|spec| projects.iter().find_map(|project| project.drift(spec)));
+    let unread = faults.iter().map(|(node, fault)| {
+        advice(
+            format!("skep cannot compare the services with their containers on {node}: {fault}"),
+            "if a container has changed since the import, make that change in the stack's files too",
+        )
+    });
+    drifted.chain(unread).collect()
 }
 
 /// Does a deployment once its old containers have stopped. Returns whether all services run.
 pub(super) async fn around(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
-    change: &Checked<StackChange>,
+    change: &Allowed<StackChange>,
     deploy: impl Future<Output = Result<bool, Error>>,
 ) -> Result<bool, Failure> {
     let (containers, stack) = (&change.switch.containers, &change.planned.shown.stack);
     if containers.is_empty() {
         return Ok(deploy.await?);
     }
-    if flow.run.stop.is_asked() {
+    if connections.run.stop.is_asked() {
         return Ok(false);
     }
     let both = async {
-        Box::pin(stop(flow, containers)).await?;
+        Box::pin(stop(connections, containers)).await?;
         Ok::<_, Failure>(deploy.await?)
     };
-    let went_well = both.await.inspect_err(|failure| flow.print_failure(failure)).unwrap_or_default();
-    let back = flow.run.on_this_inventory(&format!("stack switch-back {}", typed_word(stack)));
+    let went_well =
+        both.await.inspect_err(|failure| connections.run.print_failure(failure)).unwrap_or_default();
+    let back = connections.run.on_this_inventory(&format!("stack switch-back {}", typed_word(stack)));
     if went_well || !change.switch.goes_back {
-        flow.run.note(&format!("the old containers are kept, and `{back}` lets them run again"));
+        connections.run.note(&format!("the old containers are kept, and `{back}` lets them run again"));
         return Ok(went_well);
     }
     let going_back = async {
-        let swarm = manager.observe().await?;
-        if let Some(found) = change.planned.work.iter().find_map(|work| other_owner(Spec(&work.spec), &swarm))
+        let swarm = manager.snapshot().await?;
+        if let Some(found) =
+            change.planned.work.iter().find_map(|work| replaced_by_other_stack(&work.spec, &swarm))
         {
             return Err(Failure::failed(&found.message).help(found.help()));
         }
@@ -95,15 +106,21 @@ pub(super) async fn around(
         // Nobody sees this plan, so a network that was there before stays.
         let is_new = |name: &String| change.planned.shown.networks.contains(name);
         removal.planned.shown.removals.retain(|part| part.file_kind().is_some() || is_new(&part.name));
-        let removal = flow.check_on(manager, &swarm, &removal).await;
-        go_back(flow, manager, &removal, containers).await
+        match gate::for_services(connections, manager, &swarm, &removal, Origin::Swarm).await {
+            Decision::Allowed(removal) => go_back(connections, manager, &removal, containers).await,
+            Decision::Refused(refused) => {
+                let reasons =
+                    refused.plan().planned.shown.problems.iter().map(|problem| problem.message.as_str());
+                Err(Failure::failed(Vec::from_iter(reasons).join("; ")))
+            }
+        }
     };
     if let Err(failure) = Box::pin(going_back).await {
-        flow.print_failure(&failure);
+        connections.run.print_failure(&failure);
         return Err(Failure::failed(format!("neither {stack} nor all its old containers run"))
             .help(format!("`{back}` tries again")));
     }
-    Err(match flow.run.stop.is_asked() {
+    Err(match connections.run.stop.is_asked() {
         true => {
             Failure::failed(format!("the switch was stopped, so the old containers of {stack} run again"))
         }
@@ -122,45 +139,34 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
     let stack = &Stack { name: name.to_owned(), ..files };
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRm).await?;
     let unread = Input { stack, swarm: &swarm, engines: &Engines::new() };
-    let engines = &read(&flow, unread.specs().map(|spec| spec.0), &swarm).await;
+    let engines = &read(flow.connections(), unread.specs(), &swarm).await;
+    let input = Input { engines, ..unread };
     let mut removal = StackChange::remove_own(name, &swarm);
-    let containers = Input { engines, ..unread }.back(&mut removal.planned.shown);
-    removal.switch.containers.clone_from(&containers);
-    let removal = flow.check_on(&manager, &swarm, &removal).await;
-    let runs = |old: &OldContainer| is(&engines[&old.node].containers, old, |it| it.is_running());
-    let stopped = Vec::from_iter(
-        containers.iter().filter(|old| old.restart.is_some() && !runs(old)).map(|old| &old.name),
-    );
-    let has_services = of_stack(&swarm.services, name).next().is_some();
+    removal.switch.containers = input.back();
+    let decision =
+        gate::for_services(flow.connections(), &manager, &swarm, &removal, Origin::SwitchBack(&input)).await;
     let done = async {
-        let StackPlan { problems, .. } = &removal.planned.shown;
-        if !removal.planned.shown.is_empty() && problems.is_empty() && !containers.is_empty() {
-            flow.show_stack(&StackPlan { interruptions: Vec::new(), ..removal.planned.shown.clone() });
-        }
-        problems.iter().for_each(|one| flow.run.note(&finding(Level::Error, one, common.printer().stderr())));
-        let question = match () {
-            () if removal.is_refused() => {
-                return Err(Failure::new(
-                    exit::REFUSED,
-                    format!("{name} cannot go back to its containers; nothing was changed"),
-                ));
+        let removal = match decision {
+            Decision::Allowed(removal) => removal,
+            Decision::Refused(refused) => {
+                for problem in &refused.plan().planned.shown.problems {
+                    flow.run.note(&finding(Level::Error, problem, common.printer().stderr()));
+                }
+                let message = format!("{name} cannot go back to its containers; nothing was changed");
+                return Err(Failure::new(exit::REFUSED, message));
             }
-            () if containers.is_empty() => {
-                let message = format!("`{name}` is not a stack that has replaced containers");
-                let help = match inventory.stacks.iter().find(|it| it.was.as_deref() == Some(name)) {
-                    Some(renamed) => format!("its new name is {}", renamed.name),
-                    None => "`skep stack rollback` undoes the last change of services".to_owned(),
-                };
-                return Err(Failure::usage(message).help(help));
-            }
-            // A run that was killed may have taken their restart policies.
-            () if stopped.is_empty() => has_services.then(|| "Remove the services?".to_owned()),
-            () => Some(format!("Let {} run again, on the same data?", list(&stopped))),
         };
-        if question.is_some_and(|question| !flow.confirm(&question)) {
+        let containers = &removal.switch.containers;
+        if containers.is_empty() {
+            return Err(not_imported(name, &inventory));
+        }
+        if !removal.planned.shown.is_empty() {
+            flow.run.show_stack(&StackPlan { interruptions: Vec::new(), ..removal.planned.shown.clone() });
+        }
+        if question(input, containers).is_some_and(|question| !flow.confirm(&question)) {
             return Ok(exit::FAILED);
         }
-        go_back(&flow, &manager, &removal, &containers).await?;
+        go_back(flow.connections(), &manager, &removal, containers).await?;
         if is_known {
             flow.run.note(&format!(
                 "the next `skep up` switches again, unless you take {name} out of `stacks` in the inventory"
@@ -169,43 +175,65 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
         Ok(exit::OK)
     };
     let code = Box::pin(done).await.unwrap_or_else(|failure| {
-        flow.print_failure(&failure);
+        flow.run.print_failure(&failure);
         failure.code
     });
     Ok(flow.end_on_swarm(code, None).await)
 }
 
-async fn stop(flow: &Workflow<'_>, containers: &[OldContainer]) -> Result<(), Failure> {
+fn not_imported(name: &str, inventory: &Inventory) -> Failure {
+    let help = match inventory.stacks.iter().find(|stack| stack.was.as_deref() == Some(name)) {
+        Some(renamed) => format!("its new name is {}", renamed.name),
+        None => "`skep stack rollback` undoes the last change of services".to_owned(),
+    };
+    Failure::usage(format!("`{name}` is not a stack that has replaced containers")).help(help)
+}
+
+/// None if the containers run and the services are gone. A run that was killed may still have taken their restart policies.
+fn question(input: Input<'_>, containers: &[OldContainer]) -> Option<String> {
+    let runs = |old: &OldContainer| is(&input.engines[&old.node].containers, old, Container::is_running);
+    let stopped: Vec<_> =
+        containers.iter().filter(|old| old.restart.is_some() && !runs(old)).map(|old| &old.name).collect();
+    if !stopped.is_empty() {
+        return Some(format!("Let {} run again, on the same data?", list(&stopped)));
+    }
+    let has_services = of_stack(&input.swarm.services, &input.stack.name).next().is_some();
+    has_services.then(|| "Remove the services?".to_owned())
+}
+
+async fn stop(connections: Connections<'_>, containers: &[OldContainer]) -> Result<(), Failure> {
     for turn in turns(containers).into_values().rev() {
-        on_each(flow, &turn, "stopped", async |api, old| api.retire(&old.id).await).await?;
+        on_each(connections, &turn, "stopped", async |api, old| api.retire(&old.id).await).await?;
     }
     Ok(())
 }
 
 async fn go_back(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
-    removal: &Checked<StackChange>,
+    removal: &Allowed<StackChange>,
     containers: &[OldContainer],
 ) -> Result<(), Failure> {
-    let (stack, executor) = (&removal.planned.shown.stack, flow.executor(manager, removal, START_LIMIT));
+    let stack = &removal.planned.shown.stack;
+
+    let executor = execute::executor(&connections, manager, removal, START_LIMIT);
     let starting = Vec::from_iter(containers.iter().filter(|old| old.restart.is_some()).cloned());
     executor.remove_services().await?;
-    on_nodes(flow, containers, async |_, api| api.await_no_task_of(stack).await).await?;
+    on_nodes(connections, containers, async |_, api| api.await_no_task_of(stack).await).await?;
     let mut earlier = Vec::new();
     for turn in turns(&starting).into_values() {
         let ids = Vec::from_iter(earlier.iter().map(|old: &OldContainer| old.id.as_str()));
-        on_nodes(flow, &earlier, async |_, api| api.await_health(&ids).await).await?;
+        on_nodes(connections, &earlier, async |_, api| api.await_health(&ids).await).await?;
         let start = async |api: &Api, old: &OldContainer| {
             api.revive(&old.id, old.restart.as_deref().unwrap_or("no")).await
         };
-        on_each(flow, &turn, "runs", start).await?;
+        on_each(connections, &turn, "runs", start).await?;
         earlier = turn;
     }
     // The containers run already, so it is not an error if a network, config or secret stays.
     let _ = executor.remove().await;
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let lists = on_nodes(flow, &starting, async |_, api| api.containers().await).await?;
+    let lists = on_nodes(connections, &starting, async |_, api| api.all_containers().await).await?;
     match starting.iter().find(|old| !is(&lists[&old.node], old, |it| it.is_running() || it.has_succeeded()))
     {
         Some(OldContainer { name, node, .. }) => Err(Failure::failed(format!("{name} has ended at once"))
@@ -214,8 +242,8 @@ async fn go_back(
     }
 }
 
-fn is(list: &[Value], old: &OldContainer, fits: impl Fn(Container<'_>) -> bool) -> bool {
-    list.iter().map(Container).any(|one| one.id() == old.id && fits(one))
+fn is(list: &[Container], old: &OldContainer, fits: impl Fn(&Container) -> bool) -> bool {
+    list.iter().any(|one| one.id() == old.id && fits(one))
 }
 
 fn turns(containers: &[OldContainer]) -> BTreeMap<usize, Vec<OldContainer>> {
@@ -226,16 +254,16 @@ fn turns(containers: &[OldContainer]) -> BTreeMap<usize, Vec<OldContainer>> {
 
 /// Does `work` for these containers at once, and shows a line for each.
 async fn on_each(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     containers: &[OldContainer],
     how: &str,
     work: impl AsyncFn(&Api, &OldContainer) -> Result<(), Error>,
 ) -> Result<(), Failure> {
     let one = async |api: Api, old: &OldContainer| {
         let (service, begun) = (old.name.clone(), Instant::now());
-        (flow.run.sink)(Event::ServiceStarted { service: service.clone() });
+        (connections.run.sink)(Event::ServiceStarted { service: service.clone() });
         let done = work(&api, old).await;
-        (flow.run.sink)(match &done {
+        (connections.run.sink)(match &done {
             Ok(()) => {
                 Event::ServiceDone { service, how: format!("container {how}"), ms: millis(begun.elapsed()) }
             }
@@ -252,18 +280,18 @@ async fn on_each(
             .into_iter()
             .collect::<Result<(), _>>()
     };
-    on_nodes(flow, containers, all).await.map(drop)
+    on_nodes(connections, containers, all).await.map(drop)
 }
 
 /// Asks the engines that have these containers.
 async fn on_nodes<T>(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     containers: &[OldContainer],
     ask: impl AsyncFn(&NodeName, &Api) -> Result<T, Error>,
 ) -> Result<BTreeMap<NodeName, T>, Failure> {
     let nodes = BTreeSet::from_iter(containers.iter().map(|old| &old.node));
     let answers = Box::pin(ask_engines(
-        flow,
+        connections,
         |node| nodes.contains(node),
         async |session, api| ask(session.node(), api).await,
     ))

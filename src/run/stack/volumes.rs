@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Service, VolumeOptions};
+use skep_docker::{Member, SwarmSnapshot, VolumeOptions};
 use skep_engine::Error;
 use skep_event::Command;
 use skep_exec::apply::stack::Manager;
@@ -13,9 +12,11 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::volumes::{OldVolume, recreate};
 use skep_stack::placement::eligible;
-use skep_stack::plan::{Observed, of_stack};
+use skep_stack::plan::of_stack;
 use skep_stack::trial::{Volume, is_same, volumes};
 
+use crate::run::connections::Connections;
+use crate::run::execute;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
@@ -32,31 +33,31 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
     flow.run.words = vec![stack.to_owned()];
-    let mut old = match crate::run::manager::of(&flow.run, &flow.observation) {
+    let mut old = match crate::run::manager::of(&flow.run, &flow.fleet) {
         Some(manager) => {
-            let observed = manager.observe().await?;
-            if of_stack(&observed.services, stack).next().is_none() {
+            let swarm = manager.snapshot().await?;
+            if of_stack(&swarm.services, stack).next().is_none() {
                 return Err(super::unknown_stack(stack));
             }
-            find(&flow, &wanted(stack, &observed)).await?
+            find(flow.connections(), &wanted(stack, &swarm)).await?
         }
         None => BTreeMap::new(),
     };
-    let held = leave_out_held(&flow, &mut old).await?;
+    let held = leave_out_held(flow.connections(), &mut old).await?;
     let mut plan = recreate(&flow.view(), &old);
     plan.problems.extend(held);
     let has_problems = !plan.problems.is_empty();
-    if flow.make(DO_THIS, |_| plan).await && has_problems {
+    if execute::if_agreed(&mut flow, DO_THIS, |_| plan).await && has_problems {
         flow.code = Some(exit::FAILED);
     }
     Ok(flow.end().await)
 }
 
-fn wanted(stack: &str, observed: &Observed) -> Wanted {
+fn wanted(stack: &str, swarm: &SwarmSnapshot) -> Wanted {
     let mut wanted = Wanted::new();
-    for service in of_stack(&observed.services, stack) {
-        let (spec, nodes) = (Service(service).spec().0, &observed.nodes);
-        let names = eligible(spec, nodes).into_iter().filter_map(skep_stack::tasks::inventory_name);
+    for service in of_stack(&swarm.services, stack) {
+        let (spec, nodes) = (service.spec(), &swarm.members);
+        let names = eligible(spec, nodes).into_iter().filter_map(Member::inventory_name);
         for name in names {
             wanted.entry(name.into()).or_default().extend(volumes(spec));
         }
@@ -65,16 +66,17 @@ fn wanted(stack: &str, observed: &Observed) -> Wanted {
 }
 
 /// Finds volumes that are not as the services want them.
-async fn find(flow: &Workflow<'_>, wanted: &Wanted) -> Result<OldVolumes, Error> {
-    let sessions = flow.observation.sessions.iter().filter(|(name, _)| flow.run.choices.includes(name));
+async fn find(connections: Connections<'_>, wanted: &Wanted) -> Result<OldVolumes, Error> {
+    let sessions =
+        connections.fleet.sessions.iter().filter(|(name, _)| connections.run.choices.includes(name));
     let looks = sessions.filter_map(|(name, session)| Some((name, session, wanted.get(name)?)));
     let looks = looks.map(|(name, session, volumes)| async move {
         let manager = Manager::new(session);
         let mut old = BTreeMap::new();
         for volume in volumes {
             let Some(own) = manager.api().volume_options(&volume.name).await? else { continue };
-            if !is_same(volume, &own) {
-                old.insert(volume.name.clone(), kind(&manager, &volume.name, &own).await?);
+            if !is_same(volume, VolumeOptions(&own)) {
+                old.insert(volume.name.clone(), kind(&manager, &volume.name, VolumeOptions(&own)).await?);
             }
         }
         Ok((name.clone(), old))
@@ -84,9 +86,9 @@ async fn find(flow: &Workflow<'_>, wanted: &Wanted) -> Result<OldVolumes, Error>
 
 /// Takes out the volumes that containers of the user have, and returns a problem for each. The engine removes a volume
 /// only after all its containers, and only tasks are skep's to remove.
-async fn leave_out_held(flow: &Workflow<'_>, old: &mut OldVolumes) -> Result<Vec<Finding>, Error> {
+async fn leave_out_held(connections: Connections<'_>, old: &mut OldVolumes) -> Result<Vec<Finding>, Error> {
     let mut problems = Vec::new();
-    for (node, session) in flow.observation.sessions.iter() {
+    for (node, session) in connections.fleet.sessions.iter() {
         let Some(volumes) = old.get_mut(node) else { continue };
         let manager = Manager::new(session);
         for (name, kind) in volumes.clone() {
@@ -106,9 +108,9 @@ async fn leave_out_held(flow: &Workflow<'_>, old: &mut OldVolumes) -> Result<Vec
     Ok(problems)
 }
 
-async fn kind(manager: &Manager, name: &str, own: &Value) -> Result<OldVolume, Error> {
+async fn kind(manager: &Manager, name: &str, own: VolumeOptions<'_>) -> Result<OldVolume, Error> {
     // Without a device, the files are on the node itself.
-    if VolumeOptions(own).device().is_none_or(str::is_empty) {
+    if own.device().is_none_or(str::is_empty) {
         return Ok(OldVolume::Directory);
     }
     let is_used = manager.api().is_volume_in_use(name).await?;

@@ -13,6 +13,7 @@ use skep_stack::load::Project;
 use skep_stack::plan::Options;
 use skep_stack::slow_stop::risky_grace;
 
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::manager;
 use crate::run::options::Common;
@@ -37,13 +38,13 @@ pub(crate) fn read(common: &Common, inventory: &Inventory) -> Result<Stacks, Fai
 impl Stacks {
     /// Shows what would change in the stacks. Returns whether anything would change. Shows nothing without a swarm
     /// yet.
-    pub(crate) async fn plan(&self, flow: &Workflow<'_>) -> Result<bool, Failure> {
+    pub(crate) async fn plan(&self, connections: Connections<'_>) -> Result<bool, Failure> {
         let mut pending = false;
-        if let Some(manager) = self.manager(flow) {
+        if let Some(manager) = self.manager(connections) {
             for read in &self.0 {
-                let prepared = prepare(flow, &manager, read).await?;
+                let prepared = prepare(connections, &manager, read).await?;
                 pending |= !prepared.shown.is_empty();
-                flow.show_stack(&prepared.shown);
+                connections.run.show_stack(&prepared.shown);
             }
         }
         Ok(pending)
@@ -52,7 +53,7 @@ impl Stacks {
     /// Deploys all stacks, one after another, except those that need one that has failed. Returns
     /// whether all run.
     pub(crate) async fn deploy(&self, flow: &Workflow<'_>) -> bool {
-        let Some(manager) = self.manager(flow) else { return true };
+        let Some(manager) = self.manager(flow.connections()) else { return true };
         let untracked: Option<Vec<_>> =
             self.0.iter().map(|read| served::untracked(&flow.run, read)).collect();
         if let Some(untracked) = untracked.map(|all| BTreeSet::from_iter(all.into_iter().flatten())) {
@@ -83,8 +84,8 @@ impl Stacks {
     }
 
     /// The specifications of all services.
-    pub(crate) fn specifications(&self) -> impl Iterator<Item = Spec<'_>> {
-        self.0.iter().flat_map(|(_, stack)| &stack.services).map(|service| Spec(&service.spec))
+    pub(crate) fn specifications(&self) -> impl Iterator<Item = &Spec> {
+        self.0.iter().flat_map(|(_, stack)| &stack.services).map(|service| service.spec())
     }
 
     /// Adds what the hosts need for these stacks, unless the caller knows that already or the run leaves the stacks unread.
@@ -103,28 +104,28 @@ impl Stacks {
         self.0.is_empty()
     }
 
-    fn manager(&self, flow: &Workflow<'_>) -> Option<Manager> {
-        manager::of(&flow.run, &flow.observation).filter(|_| !self.is_empty())
+    fn manager(&self, connections: Connections<'_>) -> Option<Manager> {
+        manager::of(connections.run, connections.fleet).filter(|_| !self.is_empty())
     }
 }
 
 /// Whether a service of these stacks may still write when the swarm starts its successor.
 pub(crate) fn has_slow_writer(stacks: &[(Project, Stack)]) -> bool {
     let mut services = stacks.iter().flat_map(|(_, stack)| &stack.services);
-    services.any(|service| risky_grace(Spec(&service.spec)).is_some())
+    services.any(|service| risky_grace(service.spec()).is_some())
 }
 
 async fn prepare<'a>(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     manager: &Manager,
     read: &'a (Project, Stack),
 ) -> Result<Prepared<'a>, Failure> {
     let options = Options { prune: true, ..Options::default() };
-    let observed = manager.observe().await?;
-    Prepared::make(flow, manager, &observed, read, Resolve::Always, &options, None).await
+    let observed = manager.snapshot().await?;
+    Prepared::make(connections, manager, &observed, read, Resolve::Always, &options, None).await
 }
 
 async fn one(flow: &Workflow<'_>, manager: &Manager, read: &(Project, Stack)) -> Result<bool, Failure> {
     let how = DeployMode { sends_logins: true, limit: START_LIMIT };
-    carry_out(flow, manager, &prepare(flow, manager, read).await?, how).await
+    carry_out(flow, manager, &prepare(flow.connections(), manager, read).await?, how).await
 }

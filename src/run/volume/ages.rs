@@ -9,13 +9,13 @@ use skep_plan::cluster::volume_backups::age;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, Plan};
 
-use crate::run::workflow::Workflow;
+use crate::run::connections::Connections;
 
 /// The most that a state may have, in bytes.
 const MOST_PRINTED: u64 = 64 << 20;
 
 /// Prints a line for each volume that this executed plan has restored on a new machine.
-pub(in crate::run) async fn print_restored(flow: &Workflow<'_>, plan: &Plan) {
+pub(in crate::run) async fn print_restored(connections: Connections<'_>, plan: &Plan) {
     let restores = |node: &NodeName| {
         let mut own = plan.steps().filter(|(_, step)| step.node == *node);
         own.any(|(_, step)| matches!(step.action, Action::Backup(BackupAction::RestoreAwaited { .. })))
@@ -24,11 +24,11 @@ pub(in crate::run) async fn print_restored(flow: &Workflow<'_>, plan: &Plan) {
         State::parse(&session.output_of(&format!("cat {}", state_file(0)), MOST_PRINTED).await?)
     };
     let now = jiff::Timestamp::now().as_second().unsigned_abs();
-    for (node, state) in flow.on_nodes(restores, read).await {
+    for (node, state) in connections.on_nodes(restores, read).await {
         let Ok(state) = state else { continue };
         for (name, entry) in state.volumes.iter().filter(|(_, entry)| is_from_backup(entry)) {
             if let Some(last) = &entry.backup {
-                flow.run.note(&format!("{node} has {name} from a backup that is {}", age(last, now)));
+                connections.run.note(&format!("{node} has {name} from a backup that is {}", age(last, now)));
             }
         }
     }

@@ -16,8 +16,8 @@ use skep_volumes::restore::Route;
 use skep_volumes::snapshots::{Listed, Moment, one_history, pick};
 
 use super::catalog;
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
-use crate::run::workflow::Workflow;
 
 /// The number of a target from 0, for the value of `--target`.
 pub(crate) fn target(inventory: &Inventory, typed: Option<usize>) -> Result<usize, Failure> {
@@ -31,15 +31,15 @@ pub(crate) fn target(inventory: &Inventory, typed: Option<usize>) -> Result<usiz
 
 /// Reads each repository once.
 pub(crate) struct Backups<'a> {
-    flow: &'a Workflow<'a>,
+    connections: Connections<'a>,
     catalog: &'a Catalog,
     target: usize,
     read: BTreeMap<NodeName, Result<Value, Fault>>,
 }
 
 impl<'a> Backups<'a> {
-    pub(crate) fn new(flow: &'a Workflow<'a>, catalog: &'a Catalog, target: usize) -> Self {
-        Self { flow, catalog, target, read: BTreeMap::new() }
+    pub(crate) fn new(connections: Connections<'a>, catalog: &'a Catalog, target: usize) -> Self {
+        Self { connections, catalog, target, read: BTreeMap::new() }
     }
 
     /// Those that a node has made, also under its earlier names. The oldest comes first.
@@ -48,7 +48,7 @@ impl<'a> Backups<'a> {
         for name in [&node.0].into_iter().chain(state.into_iter().flat_map(|state| &state.earlier)) {
             let repository = NodeName(repository_name(name, self.target));
             if !self.read.contains_key(&repository) {
-                let listed = match catalog::reader(self.flow) {
+                let listed = match catalog::reader(self.connections) {
                     Some(reader) => listed_snapshots(reader, &repository).await,
                     None => Err(Fault::new("the backups", "they are not set up on any node that answers")
                         .help("run `skep up`")),
@@ -91,7 +91,7 @@ impl<'a> Backups<'a> {
         is_named: bool,
     ) -> Result<Listed, Finding> {
         let has_further = self.target == 0
-            && self.flow.run.inventory.backup.iter().any(|backup| !backup.further.is_empty());
+            && self.connections.run.inventory.backup.iter().any(|backup| !backup.further.is_empty());
         let refusal = |fault: Fault| {
             let help = fault
                 .help

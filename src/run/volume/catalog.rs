@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join;
-use serde_json::Value;
 use skep_agent::backup::folders::{folder_name, is_folder};
 use skep_agent::backup::places::{SETTINGS, state_file};
 use skep_agent::backup::stored::{Answer, Question};
 use skep_agent::backup::volume::{SHARE, Volume, VolumeKind};
 use skep_agent::backup::{State, lost};
 use skep_agent::host::Fault;
-use skep_docker::{Mount, Service, Spec};
+use skep_docker::{Mount, Spec, SwarmSnapshot};
 use skep_exec::apply::backup::{held_snapshots, stored_states};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
@@ -19,15 +18,13 @@ use skep_inventory::sharing::served;
 use skep_plan::plan::backup::has_target;
 use skep_stack::local_files::data_of;
 use skep_stack::pins;
-use skep_stack::plan::Observed;
-use skep_stack::tasks::{inventory_name, is_down};
 use skep_volumes::copies::is_unique;
 use skep_volumes::{Catalog, Repositories, listing};
 
 use super::measure::{Depth, measure};
+use crate::run::connections::Connections;
 use crate::run::manager;
 use crate::run::options::Caller;
-use crate::run::workflow::Workflow;
 
 /// Whether the engines measure their volumes. That reads all their folders.
 #[derive(Clone, Copy, PartialEq, Default)]
@@ -55,44 +52,51 @@ pub(crate) struct Wanted<'a> {
     /// The number of the target whose states are read.
     pub(crate) target: usize,
     /// Services that the swarm may not have yet.
-    pub(crate) specs: &'a [Value],
+    pub(crate) specs: &'a [Spec],
 }
 
 /// Asks all nodes at once, for a run that has read its hosts.
-pub(crate) async fn read(flow: &Workflow<'_>, history: History) -> Catalog {
-    read_for(flow, &Wanted { history, ..Wanted::default() }).await
+pub(crate) async fn read(connections: Connections<'_>, history: History) -> Catalog {
+    read_for(connections, &Wanted { history, ..Wanted::default() }).await
 }
 
 /// The same, with more choices.
-pub(crate) async fn read_for(flow: &Workflow<'_>, wanted: &Wanted<'_>) -> Catalog {
-    let swarm = async { manager::of(&flow.run, &flow.observation)?.running().await.ok() };
+pub(crate) async fn read_for(connections: Connections<'_>, wanted: &Wanted<'_>) -> Catalog {
+    let swarm = async { manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok() };
     let has_engine =
-        |node: &NodeName| flow.observation.hosts.get(node).is_some_and(|host| host.engine().is_some());
-    let (catalog, swarm) = join(of_nodes(flow, has_engine, wanted), swarm).await;
-    complete(flow, Catalog { swarm: swarm.unwrap_or_default(), ..catalog }, wanted).await
+        |node: &NodeName| connections.fleet.hosts.get(node).is_some_and(|host| host.engine().is_some());
+    let (catalog, swarm) = join(of_nodes(connections, has_engine, wanted), swarm).await;
+    complete(connections, Catalog { swarm: swarm.unwrap_or_default(), ..catalog }, wanted).await
 }
 
 /// The same for a deployment, which may have read no host. It does not wait for nodes that the swarm has given up.
 pub(crate) async fn for_deployment(
-    flow: &Workflow<'_>,
-    swarm: &Observed,
+    connections: Connections<'_>,
+    swarm: &SwarmSnapshot,
     names: &[String],
-    specs: &[Value],
+    specs: &[Spec],
 ) -> Catalog {
     let is_up = |node: &NodeName| {
-        swarm.nodes.iter().any(|member| inventory_name(member) == Some(&node.0) && !is_down(member))
+        swarm.members.iter().any(|member| member.inventory_name() == Some(&node.0) && !member.is_down())
     };
     let wanted = Wanted { names, specs, ..Wanted::default() };
-    let catalog = of_nodes(flow, is_up, &wanted).await;
-    complete(flow, Catalog { swarm: swarm.clone(), ..catalog }, &wanted).await
+    let catalog = of_nodes(connections, is_up, &wanted).await;
+    complete(connections, Catalog { swarm: swarm.clone(), ..catalog }, &wanted).await
 }
 
-async fn of_nodes(flow: &Workflow<'_>, is_asked: impl Fn(&NodeName) -> bool, wanted: &Wanted<'_>) -> Catalog {
-    let (inventory, hosts) = (flow.run.inventory, &flow.observation.hosts);
+async fn of_nodes(
+    connections: Connections<'_>,
+    is_asked: impl Fn(&NodeName) -> bool,
+    wanted: &Wanted<'_>,
+) -> Catalog {
+    let (inventory, hosts) = (connections.run.inventory, &connections.fleet.hosts);
     // `skep serve` may only read facts.
-    let mut catalog =
-        Catalog::of_view(&flow.view(), wanted.target, jiff::Timestamp::now().as_second().unsigned_abs());
-    catalog.lacks_folders = flow.run.common.caller == Caller::ServeAlone;
+    let mut catalog = Catalog::of_view(
+        &connections.view(),
+        wanted.target,
+        jiff::Timestamp::now().as_second().unsigned_abs(),
+    );
+    catalog.lacks_folders = connections.run.common.caller == Caller::ServeAlone;
     let ask = async |session: &HostSession| {
         let engine = Manager::new(session);
         let volumes = engine.api().volumes().await.map_err(|error| Fault::new(session.node(), error))?;
@@ -106,7 +110,7 @@ async fn of_nodes(flow: &Workflow<'_>, is_asked: impl Fn(&NodeName) -> bool, wan
         };
         Ok((volumes, sizes, state.and_then(|text| State::parse(&text).ok())))
     };
-    for (node, answer) in flow.on_nodes(is_asked, ask).await {
+    for (node, answer) in connections.on_nodes(is_asked, ask).await {
         let Ok((mut volumes, sizes, state)) = answer else { continue };
         volumes.extend(shares(inventory, &node));
         catalog.sizes.insert(node.clone(), sizes.unwrap_or_default());
@@ -117,15 +121,15 @@ async fn of_nodes(flow: &Workflow<'_>, is_asked: impl Fn(&NodeName) -> bool, wan
 }
 
 /// Adds the states of other nodes, the folders that no container has now, and the sizes of copies.
-async fn complete(flow: &Workflow<'_>, mut catalog: Catalog, wanted: &Wanted<'_>) -> Catalog {
+async fn complete(connections: Connections<'_>, mut catalog: Catalog, wanted: &Wanted<'_>) -> Catalog {
     if wanted.history == History::Whole {
-        add_stored(flow, &mut catalog, wanted).await;
+        add_stored(connections, &mut catalog, wanted).await;
     }
     let paths: BTreeMap<_, _> =
         catalog.volumes.keys().map(|node| (node.clone(), to_measure(&catalog, node, wanted))).collect();
     let look = async |session: &HostSession| Ok(measure(session, &paths[session.node()]).await);
     for (node, measures) in
-        flow.on_nodes(|node| paths.get(node).is_some_and(|paths| !paths.is_empty()), look).await
+        connections.on_nodes(|node| paths.get(node).is_some_and(|paths| !paths.is_empty()), look).await
     {
         let Ok(measures) = measures else { continue };
         for (name, ..) in paths[&node].iter().filter(|(name, ..)| is_folder(name)) {
@@ -158,15 +162,15 @@ async fn complete(flow: &Workflow<'_>, mut catalog: Catalog, wanted: &Wanted<'_>
 }
 
 /// Reads all repositories of the target, whatever the inventory names. Other targets may be slow, and are read only for a volume that a node may have lost.
-async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, wanted: &Wanted<'_>) {
-    let inventory = flow.run.inventory;
+async fn add_stored(connections: Connections<'_>, catalog: &mut Catalog, wanted: &Wanted<'_>) {
+    let inventory = connections.run.inventory;
     let reader = catalog.ready.iter().min_by_key(|node| catalog.states[node].failure.is_some()).cloned();
     let known: BTreeSet<_> = catalog.states.keys().map(|node| node.0.clone()).collect();
     let named = &inventory.nodes.iter().map(|node| node.name.0.clone()).collect::<BTreeSet<_>>() - &known;
     let ask = async |target| {
         let question = Question { target, named: named.clone(), all_but: Some(known.clone()) };
         let read = async |session: &HostSession| Ok(stored_states(session, &question).await);
-        flow.on_nodes(|node| Some(node) == reader.as_ref(), read).await.pop()?.1.ok()
+        connections.on_nodes(|node| Some(node) == reader.as_ref(), read).await.pop()?.1.ok()
     };
     let Some(Answer { states, fault }) = ask(wanted.target).await else { return };
     catalog.repositories = fault.map_or(Repositories::Read, Repositories::Failed);
@@ -188,7 +192,7 @@ async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, wanted: &Wanted<
 
 /// Asks the target whether it still has the backups that these nodes have noted.
 pub(crate) async fn confirm_backups(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     catalog: &mut Catalog,
     nodes: &[NodeName],
     target: usize,
@@ -198,7 +202,7 @@ pub(crate) async fn confirm_backups(
         // A second question would wait as long as the first one.
         catalog.held = nodes.into_iter().map(|node| (node, Err(fault.clone()))).collect();
     } else if !nodes.is_empty()
-        && let Some(reader) = reader(flow)
+        && let Some(reader) = reader(connections)
     {
         catalog.held = held_snapshots(reader, &lost::Question { target, nodes }).await;
     }
@@ -206,7 +210,7 @@ pub(crate) async fn confirm_backups(
 
 /// The paths to look at on a node, each with its name among the volumes.
 fn to_measure(catalog: &Catalog, node: &NodeName, wanted: &Wanted<'_>) -> Vec<(String, String, Depth)> {
-    let specs = || catalog.swarm.services.iter().map(|service| Service(service).spec().0).chain(wanted.specs);
+    let specs = || catalog.swarm.services.iter().map(|service| service.spec()).chain(wanted.specs);
     let names: Vec<_> = wanted.names.iter().map(|name| catalog.data_name(name)).collect();
     let noted = catalog.states.values().flat_map(|state| state.volumes.keys().cloned());
     let folders: BTreeSet<_> = specs()
@@ -217,7 +221,7 @@ fn to_measure(catalog: &Catalog, node: &NodeName, wanted: &Wanted<'_>) -> Vec<(S
         .collect();
     let depth = if wanted.sizes == Sizes::Yes { Depth::All } else { Depth::FirstFile };
     let mut paths: Vec<_> = folders.iter().map(|name| (name.clone(), name.clone(), depth)).collect();
-    let bound = wanted.specs.iter().flat_map(|spec| Spec(spec).mounts()).filter_map(Mount::path_of_node);
+    let bound = wanted.specs.iter().flat_map(|spec| spec.mounts()).filter_map(Mount::path_of_node);
     let bound: BTreeSet<_> = bound.map(|path| folder_name(path).unwrap_or_else(|| path.to_owned())).collect();
     paths.extend(bound.difference(&folders).map(|path| (path.clone(), path.clone(), Depth::FirstFile)));
     for volume in catalog.volumes[node].iter().filter(|volume| volume.kind == VolumeKind::Local) {
@@ -232,18 +236,18 @@ fn to_measure(catalog: &Catalog, node: &NodeName, wanted: &Wanted<'_>) -> Vec<(S
     paths
 }
 
-/// A folder without backups may have a service that is tied to it.
+/// A folder without backups may have a service that is pinned to it.
 fn is_followed(catalog: &Catalog, folder: &str, wanted: &Wanted<'_>) -> bool {
     catalog.is_copied(folder)
-        || catalog.swarm.services.iter().any(|service| pins::of(Service(service).spec().0).contains(folder))
+        || catalog.swarm.services.iter().any(|service| pins::of(service.spec()).contains(folder))
         || wanted.names.iter().any(|name| catalog.data_name(name) == folder)
 }
 
 /// A node that can read the repositories. One whose last run has worked comes first.
-pub(crate) fn reader<'f>(flow: &'f Workflow<'_>) -> Option<&'f HostSession> {
+pub(crate) fn reader<'f>(connections: Connections<'f>) -> Option<&'f HostSession> {
     let hosts =
-        flow.observation.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.backup.as_ref()?)));
-    flow.observation.sessions.get(hosts.min_by_key(|(_, has)| has.state.failure.is_some())?.0)
+        connections.fleet.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.backup.as_ref()?)));
+    connections.fleet.sessions.get(hosts.min_by_key(|(_, has)| has.state.failure.is_some())?.0)
 }
 
 fn shares<'i>(inventory: &'i Inventory, node: &'i NodeName) -> impl Iterator<Item = Volume> {

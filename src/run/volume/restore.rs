@@ -13,6 +13,9 @@ use skep_volumes::{Catalog, Repositories};
 use super::backups::{self, Backups};
 use super::catalog::{self, Sizes, Wanted};
 use super::{make, with_backups};
+use crate::run::Run;
+use crate::run::connections::Connections;
+use crate::run::execute;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
@@ -40,7 +43,7 @@ pub(crate) async fn restore(
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeRestore, wanted.on.as_slice()).await?;
     flow.run.words = words;
     let catalog = catalog::read_for(
-        &flow,
+        flow.connections(),
         &Wanted { sizes: Sizes::Yes, names: &wanted.volumes, target, ..Wanted::default() },
     )
     .await;
@@ -48,7 +51,7 @@ pub(crate) async fn restore(
         volumes: wanted.volumes.iter().map(|name| catalog.data_name(name)).collect(),
         ..wanted.clone()
     };
-    let (mut chosen, mut backups) = (Vec::new(), Backups::new(&flow, &catalog, target));
+    let (mut chosen, mut backups) = (Vec::new(), Backups::new(flow.connections(), &catalog, target));
     let mut warnings = Vec::new();
     let is_plain = selection.target.is_none() && selection.moment.is_none() && wanted.of.is_none();
     for route in restore::routes(&catalog, wanted) {
@@ -67,7 +70,7 @@ pub(crate) async fn restore(
         });
     }
     if let (Some(path), Some(Ok(backup))) = (&selection.path, chosen.first()) {
-        let plan = match files(&flow, &backup.1, path).await {
+        let plan = match files(flow.connections(), &backup.1, path).await {
             Ok(_) => restore::part(&catalog, backup, path),
             Err(refusal) => Plan::refused(vec![refusal]),
         };
@@ -77,13 +80,13 @@ pub(crate) async fn restore(
     let (mut plan, parts) = restore::plans(&catalog, wanted, chosen);
     plan.warn(warnings);
     if wanted.volumes.is_empty() {
-        plan.problems.extend(unread(&flow, &catalog, wanted));
+        plan.problems.extend(unread(&flow.run, &catalog, wanted));
     }
     let (is_idle, has_problems) = (plan == Plan::default(), !plan.problems.is_empty());
-    if flow.propose(DO_THIS, |_| plan).await.is_some() {
+    if execute::propose(&mut flow, DO_THIS, |_| plan).await.is_some() {
         for part in &parts {
             if !flow.run.stop.is_asked() {
-                flow.execute(&flow.check(part.clone()).await).await;
+                execute::part(&mut flow, part.clone()).await;
             }
         }
         if is_idle {
@@ -91,7 +94,7 @@ pub(crate) async fn restore(
         } else {
             flow.look_again().await;
             let restored: Vec<_> = parts.iter().flat_map(Plan::steps).map(|(_, step)| &step.node).collect();
-            let hosts = flow.observation.hosts.iter().filter(|(node, _)| restored.contains(node));
+            let hosts = flow.fleet.hosts.iter().filter(|(node, _)| restored.contains(node));
             let is_meant = |name: &String| {
                 wanted.volumes.is_empty()
                     || wanted.into.as_ref().map_or(wanted.volumes.contains(name), |into| into == name)
@@ -109,12 +112,12 @@ pub(crate) async fn restore(
 
 /// What a backup has at a path of its volume: the file, or the folder and what is in it. Each has that whole path.
 pub(crate) async fn files(
-    flow: &Workflow<'_>,
+    connections: Connections<'_>,
     backup: &Listed,
     path: &str,
 ) -> Result<Vec<serde_json::Value>, Finding> {
     let (whole, time) = (format!("{}{path}", backup.top), backup.shown_time());
-    let listed = match catalog::reader(flow).zip(backup.repository.as_ref()) {
+    let listed = match catalog::reader(connections).zip(backup.repository.as_ref()) {
         Some((reader, repository)) => listed_files(reader, repository, &backup.id, &whole).await,
         None => Ok(Vec::new()),
     };
@@ -132,8 +135,8 @@ pub(crate) async fn files(
 }
 
 /// The nodes of which it is not known whether they lack volumes.
-fn unread(flow: &Workflow<'_>, catalog: &Catalog, wanted: &Restore) -> Vec<Finding> {
-    let all = || flow.run.inventory.nodes.iter().map(|node| node.name.clone()).collect();
+fn unread(run: &Run<'_>, catalog: &Catalog, wanted: &Restore) -> Vec<Finding> {
+    let all = || run.inventory.nodes.iter().map(|node| node.name.clone()).collect();
     let nodes = wanted.of.clone().map_or_else(all, |of| vec![of]);
     let problem = |node: &NodeName| {
         let help = match catalog.ready.is_empty() {

@@ -14,6 +14,7 @@ use skep_plan::plan::{Action, PhaseName, Plan, Step};
 
 use super::catalog::{self, History};
 use crate::run::Run;
+use crate::run::execute;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::options::Common;
@@ -25,12 +26,12 @@ pub(in crate::run) async fn keep(
     node: &NodeName,
     content: &[u8],
 ) -> Result<(), Fault> {
-    if flow.observation.hosts.get(node).is_none_or(|host| host.facts.backup.is_none()) {
+    if flow.fleet.hosts.get(node).is_none_or(|host| host.facts.backup.is_none()) {
         return Ok(());
     }
-    flow.observation.sessions[node].send_file(&format!("{JOBS}/{SWARM_FILE}"), content).await?;
+    flow.fleet.sessions[node].send_file(&format!("{JOBS}/{SWARM_FILE}"), content).await?;
     let step = Step { node: node.clone(), action: Action::Backup(BackupAction::KeepSwarm) };
-    flow.make_unasked(Plan::of(PhaseName::Backup, vec![step])).await;
+    execute::unasked(flow, Plan::of(PhaseName::Backup, vec![step])).await;
     Ok(())
 }
 
@@ -42,19 +43,20 @@ pub(in crate::run) async fn newest(
 ) -> Result<Vec<u8>, Failure> {
     let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::SwarmRestore)?;
     let flow = Workflow::open(run, false).await?;
-    let catalog = catalog::read(&flow, History::Whole).await;
+    let catalog = catalog::read(flow.connections(), History::Whole).await;
     let stored = catalog.states.iter().filter_map(|(node, state)| Some((node, state.swarm.as_ref()?)));
     let stored = stored.map(|(node, last)| (last.node.clone().map_or(node.clone(), NodeName), last));
-    let content = match (stored.max_by_key(|(_, snapshot)| snapshot.time), catalog::reader(&flow)) {
-        (Some((node, snapshot)), Some(reader)) => {
-            common
-                .printer()
-                .note(&format!("the newest backup of the swarm is {}", age(snapshot, catalog.now)));
-            stored_swarm(reader, &node, &snapshot.id, most).await.map_err(Failure::from)
-        }
-        _ => Err(Failure::failed("the backups of the volumes have no backup of the swarm")
-            .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")),
-    };
-    flow.run.leave(&flow.observation.sessions).await;
+    let content =
+        match (stored.max_by_key(|(_, snapshot)| snapshot.time), catalog::reader(flow.connections())) {
+            (Some((node, snapshot)), Some(reader)) => {
+                common
+                    .printer()
+                    .note(&format!("the newest backup of the swarm is {}", age(snapshot, catalog.now)));
+                stored_swarm(reader, &node, &snapshot.id, most).await.map_err(Failure::from)
+            }
+            _ => Err(Failure::failed("the backups of the volumes have no backup of the swarm")
+                .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")),
+        };
+    flow.run.leave(&flow.fleet.sessions).await;
     content
 }

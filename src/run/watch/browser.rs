@@ -40,7 +40,7 @@ pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Fai
         let mut newest = None;
         let ask_registries = async {
             if let Some((manager, _)) = judged.running.as_ref().filter(|_| images_due <= Instant::now()) {
-                let observed = manager.observe().await.unwrap_or_default();
+                let observed = manager.snapshot().await.unwrap_or_default();
                 newest = Some(outdated::find(manager, None, &observed).await.digests);
                 images_due = Instant::now() + IMAGES;
             }

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use skep_docker::id;
+use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::{LogRange, Manager, logs};
-use skep_stack::plan::Observed;
 use skep_view::report::Overview;
 use skep_view::web::{self, Access, Feed, LogRequest};
 use tokio::net::TcpListener;
@@ -26,7 +25,7 @@ const LOGS: usize = 6;
 /// How many old lines of each task a log begins with.
 const TAIL: usize = 100;
 
-type Running = Option<(Manager, Arc<Observed>)>;
+type Running = Option<(Manager, Arc<SwarmSnapshot>)>;
 
 pub(crate) struct LivePage {
     overviews: watch::Sender<Option<Arc<Overview>>>,
@@ -50,8 +49,7 @@ impl LivePage {
     }
 
     pub(crate) fn show(&self, overview: Overview, judged: &Judgement) {
-        let running =
-            judged.running.as_ref().map(|(manager, observed)| (manager.apart(), Arc::clone(observed)));
+        let running = judged.running.as_ref().map(|(manager, swarm)| (manager.apart(), Arc::clone(swarm)));
         self.running.send_replace(running);
         self.overviews.send_replace(Some(Arc::new(overview)));
     }
@@ -85,12 +83,12 @@ async fn answer_requests(mut requests: mpsc::Receiver<LogRequest>, running: watc
 }
 
 async fn follow(LogRequest { service, lines }: &LogRequest, running: Running) -> Result<(), String> {
-    let (manager, observed) = running.ok_or("no manager answers, so there are no logs")?;
-    let id = id(observed.service(service).ok_or("the swarm no longer has this service")?);
+    let (manager, swarm) = running.ok_or("no manager answers, so there are no logs")?;
+    let id = swarm.service(service).ok_or("the swarm no longer has this service")?.id();
     let range = LogRange { tail: Some(TAIL), since: None, follow: true };
     let own = manager.apart();
     let log = logs(own.api(), id, range).await.map_err(|error| error.to_string())?;
-    let mut merged = MergedLogs::new(vec![(service.clone(), log)], range, None, (manager, observed));
+    let mut merged = MergedLogs::new(vec![(service.clone(), log)], range, None, (manager, swarm));
     loop {
         let next = merged.next().await;
         if !matches!(next, Next::Note(_)) {

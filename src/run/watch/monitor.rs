@@ -7,23 +7,21 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
-use serde_json::Value;
 use skep_agent::backup::folders::is_folder;
 use skep_agent::host::Fault;
 use skep_base::words::list;
-use skep_docker::{Node, Service};
+use skep_docker::{Member, Service, SwarmSnapshot, Task};
 use skep_engine::Error;
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{Sessions, ledger};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::health::Health;
-use skep_plan::cluster::{Finding, Severity, View, floating};
+use skep_plan::cluster::{ClusterView, Finding, Severity, floating};
 use skep_stack::addresses;
-use skep_stack::health::{Condition, ServiceHealth};
+use skep_stack::health::Assessment;
+use skep_stack::health::Condition;
 use skep_stack::ledger::{ImageState, Ledger};
-use skep_stack::plan::Observed;
-use skep_stack::tasks::name;
 use skep_view::report::{Overview, Status};
 use skep_watch::details::{NodeDetails, Watcher};
 use skep_watch::{Look, LookInput, Meter, Problem, ProblemKind, Subject, Timeline};
@@ -33,7 +31,7 @@ use crate::run::volume::measure::{Depth, measure};
 
 /// What the hosts have answered.
 pub(crate) struct HostAnswers<'a> {
-    pub(crate) view: View<'a>,
+    pub(crate) view: ClusterView<'a>,
     /// The hosts that could not be read.
     pub(crate) unreachable: &'a BTreeMap<NodeName, Fault>,
     /// Those of them that should answer.
@@ -52,7 +50,7 @@ pub(crate) struct Judgement {
     pub(crate) status: Status,
     pub(crate) ledger: Option<Ledger>,
     /// The manager that has listed the services, and its answer.
-    pub(crate) running: Option<(Manager, Arc<Observed>)>,
+    pub(crate) running: Option<(Manager, Arc<SwarmSnapshot>)>,
     certificates: BTreeMap<NodeName, Timestamp>,
     backup: Option<Timestamp>,
 }
@@ -60,7 +58,7 @@ pub(crate) struct Judgement {
 /// The last look in which a manager answered.
 struct LastKnown {
     status: Status,
-    observed: Arc<Observed>,
+    observed: Arc<SwarmSnapshot>,
     backup: Option<Timestamp>,
 }
 
@@ -119,7 +117,12 @@ impl Monitor {
     }
 
     /// Measures each copy of a volume that should exist once, at most every ten minutes.
-    async fn measure_copies(&mut self, view: &View<'_>, observed: &Observed, sessions: &Sessions) {
+    async fn measure_copies(
+        &mut self,
+        view: &ClusterView<'_>,
+        observed: &SwarmSnapshot,
+        sessions: &Sessions,
+    ) {
         if self.measured.is_none_or(|then| then.elapsed() > Duration::from_secs(600)) {
             (self.meter.measures, self.measured) = (Default::default(), Some(Instant::now()));
         }
@@ -173,7 +176,7 @@ impl Monitor {
             }
             (None, None) => {}
         }
-        let (known, nothing) = (self.known.as_ref(), Observed::default());
+        let (known, nothing) = (self.known.as_ref(), SwarmSnapshot::default());
         let observed = known.map_or(&nothing, |known| &known.observed);
         let mut deployments = skep_watch::deployments(observed);
         for deployment in
@@ -199,7 +202,7 @@ impl Monitor {
         &self,
         judged: &Judgement,
         health: &Health,
-        observed: &Observed,
+        observed: &SwarmSnapshot,
     ) -> BTreeMap<NodeName, NodeDetails> {
         let mut tasks = skep_watch::tasks(observed, &self.meter);
         let members =
@@ -214,20 +217,13 @@ impl Monitor {
 }
 
 /// When a problem began, if the swarm knows that.
-fn began(problem: &Problem, swarm: &Observed) -> Option<Timestamp> {
+fn began(problem: &Problem, swarm: &SwarmSnapshot) -> Option<Timestamp> {
     let lost = |node: &NodeName| {
-        swarm
-            .nodes
-            .iter()
-            .map(Node)
-            .find(|member| member.is_down() && member.name() == node.0)
-            .map(Node::updated)
+        swarm.members.iter().find(|member| member.is_down() && member.name() == node.0).map(Member::updated)
     };
     match (problem.kind, &problem.subject) {
         (ProblemKind::NodeDown, Subject::Node(node)) => lost(node),
-        (ProblemKind::RolledBack, Subject::Service(service)) => {
-            Some(Service(swarm.service(service)?).updated())
-        }
+        (ProblemKind::RolledBack, Subject::Service(service)) => Some(swarm.service(service)?.updated()),
         _ => None,
     }
 }
@@ -236,9 +232,9 @@ async fn ask(
     manager: &Manager,
     is_served: bool,
     limit: Duration,
-) -> (Option<Result<Observed, Finding>>, Option<Ledger>) {
+) -> (Option<Result<SwarmSnapshot, Finding>>, Option<Ledger>) {
     let asked = async {
-        let observed = manager.running().await?;
+        let observed = manager.task_snapshot().await?;
         // A ledger from a newer skep says nothing about the services.
         Ok((observed, if is_served { ledger::read(manager.api()).await.ok() } else { None }))
     };
@@ -257,30 +253,34 @@ fn status(
     health: Health,
     unreachable: &BTreeMap<NodeName, Fault>,
     look: &Look,
-    observed: Option<&Observed>,
+    observed: Option<&SwarmSnapshot>,
     floating: &BTreeSet<SocketAddrV4>,
 ) -> Status {
     let (errors, warnings) =
         look.shown().map(finding).partition(|finding| finding.severity == Severity::Error);
     let mut status = Status { warnings, ..Status::new(health, unreachable.clone(), errors) };
     if let Some(observed) = observed {
-        status.services = ServiceHealth::of_all(observed);
+        status.services = Assessment::of_all(observed).into_iter().map(|it| it.health).collect();
         status.warnings.extend(unreachable.keys().filter_map(|node| unconfirmed(node, observed)));
         let all = observed
             .services
             .iter()
-            .map(|one| (name(one).to_owned(), addresses::with_floating(Service(one), observed, floating)));
+            .map(|one| (one.name().to_owned(), addresses::with_floating(one, observed, floating)));
         status.addresses = all.filter(|(_, addresses)| !addresses.is_empty()).collect();
     }
     status
 }
 
 /// Warns that the tasks of a node which skep cannot reach count as running only on the swarm's word.
-fn unconfirmed(node: &NodeName, swarm: &Observed) -> Option<Finding> {
+fn unconfirmed(node: &NodeName, swarm: &SwarmSnapshot) -> Option<Finding> {
     let is_there =
-        |task: &Value| swarm.runs(task) && swarm.node_of(task).is_some_and(|its| Node(its).name() == node.0);
-    let services: Vec<_> =
-        swarm.services.iter().filter(|service| swarm.tasks_of(service).any(is_there)).map(name).collect();
+        |task: &Task| swarm.runs(task) && swarm.member_of(task).is_some_and(|its| its.name() == node.0);
+    let services: Vec<_> = swarm
+        .services
+        .iter()
+        .filter(|service| swarm.tasks_of(service).any(is_there))
+        .map(Service::name)
+        .collect();
     (!services.is_empty()).then(|| {
         Finding::warning(format!("the swarm still counts tasks on {node} as running: {}", list(&services)))
             .remedy(format!("if {node} is off, they do not run; the swarm notices that within a minute"))

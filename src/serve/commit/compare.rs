@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use ring::hmac::Key;
+use skep_docker::SwarmSnapshot;
 use skep_event::Command;
 use skep_exec::apply::stack::Resolve;
 use skep_stack::convert::Stack;
 use skep_stack::health::Condition;
 use skep_stack::ledger::{Ledger, ServiceRecord, Standing, fingerprint};
 use skep_stack::load::Project;
-use skep_stack::plan::{Observed, Options, ServiceAction, ServicePlan, StackPlan, of_stack};
+use skep_stack::plan::{Options, ServiceAction, ServicePlan, StackPlan, of_stack};
 
 use super::read::CommitFiles;
 
@@ -26,10 +27,10 @@ use crate::serve::sources;
 pub(super) async fn workflow<'r>(reconciler: &Reconciler, run: Run<'r>) -> Workflow<'r> {
     let mut flow = Workflow::without_hosts(run);
     if flow.run.inventory.backup.is_some() {
-        flow.observation.hosts = reconciler.nodes.look().await;
+        flow.fleet.hosts = reconciler.nodes.look().await;
     }
     if !reconciler.installation.settings.policy.hosts {
-        flow.limited = Some(reconciler.nodes.clone());
+        flow.access.limited = Some(reconciler.nodes.clone());
     }
     flow
 }
@@ -39,13 +40,21 @@ pub(super) async fn plan(
     reconciler: &Reconciler,
     CommitFiles { common, inventory, .. }: &CommitFiles,
     read: &(Project, Stack),
-    observed: &Observed,
+    observed: &SwarmSnapshot,
 ) -> Result<StackPlan, Failure> {
     let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::StackDiff)?;
     let (flow, options) = (workflow(reconciler, run).await, Options { prune: true, ..Options::default() });
-    let prepared =
-        Prepared::make(&flow, &reconciler.manager, observed, read, Resolve::Changed, &options, None).await;
-    flow.leave().await;
+    let prepared = Prepared::make(
+        flow.connections(),
+        &reconciler.manager,
+        observed,
+        read,
+        Resolve::Changed,
+        &options,
+        None,
+    )
+    .await;
+    flow.connections().leave().await;
     Ok(prepared?.shown)
 }
 
@@ -57,7 +66,7 @@ pub(super) async fn records(
     commit: &str,
     waiting: &[String],
 ) -> Result<BTreeMap<String, BTreeMap<String, ServiceRecord>>, Failure> {
-    let (ledger, observed) = (reconciler.ledger().await?, reconciler.manager.observe().await?);
+    let (ledger, observed) = (reconciler.ledger().await?, reconciler.manager.snapshot().await?);
     let (mut all, mut sums) = (BTreeMap::new(), BTreeMap::new());
     for read in &files.stacks {
         let (stack, plan) = (&read.1.name, plan(reconciler, files, read, &observed).await?);
@@ -82,7 +91,7 @@ pub(super) async fn records(
             if standing == Standing::AsCommitted {
                 deployed.extend(wanted.get(own).map(|sum| (own.to_owned(), sum.clone())));
             }
-            let spec = observed.service(&service.name).map(skep_docker::Service).map(fingerprint);
+            let spec = observed.service(&service.name).map(fingerprint);
             let earlier = ledger.record(&service.name).filter(|earlier| earlier.spec == spec);
             let failed_in = (standing == Standing::Failed).then(|| commit.to_owned());
             let failed_in = failed_in.or_else(|| earlier?.failed_in.clone());

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use skep_docker::Spec;
 use skep_inventory::Inventory;
 use skep_inventory::model::{Jump, Login, RepositoryKey};
 use skep_inventory::serve::GitRepository;
@@ -177,7 +176,7 @@ fn use_own_logins(inventory: &mut Inventory) {
 
 /// The paths on the nodes that a service binds.
 pub(super) fn binds(service: &Service) -> impl Iterator<Item = &Path> {
-    Spec(&service.spec).mounts().filter_map(|mount| mount.bound_path()).map(Path::new)
+    service.spec().mounts().filter_map(|mount| mount.bound_path()).map(Path::new)
 }
 
 fn refuse_binds(stack: &Stack, tree: &Path) -> Result<(), Failure> {

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use ring::hmac::Key;
-use serde_json::Value;
 use skep_agent::host::locked;
-use skep_docker::{Network, Spec, request};
+use skep_docker::{Spec, SwarmSnapshot, request};
 use skep_event::{Command, Event};
 use skep_exec::apply::stack::Resolve;
 use skep_plan::plan::serve::files_key;
@@ -14,10 +13,9 @@ use skep_stack::convert::{Service, Stack};
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
 use skep_stack::placement::eligible;
-use skep_stack::plan::{Observed, Options, of_stack};
-use skep_stack::tasks::name;
+use skep_stack::plan::{Options, of_stack};
 use skep_stack::{pins, replaces};
-use skep_volumes::ties;
+use skep_volumes::new_pins;
 
 use super::read::{CommitFiles, binds};
 use super::{Findings, compare};
@@ -69,10 +67,10 @@ impl Deployment<'_> {
         if changed.is_empty() {
             return Ok(());
         }
-        let swarm = self.reconciler.manager.running().await?;
+        let swarm = self.reconciler.manager.task_snapshot().await?;
         let due = stack.services.iter().filter(|service| changed.contains(&service.key));
-        let specs: Vec<_> = due.map(|service| service.spec.clone()).collect();
-        if specs.iter().any(|spec| self.needs_up(Spec(spec), &swarm)) || self.cannot_pin(&specs, &swarm) {
+        let specs: Vec<_> = due.map(|service| service.spec().clone()).collect();
+        if specs.iter().any(|spec| self.needs_up(spec, &swarm)) || self.cannot_pin(&specs, &swarm) {
             waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
             return Ok(());
         }
@@ -88,24 +86,24 @@ impl Deployment<'_> {
     }
 
     /// Whether a service needs a switch, which the limited login cannot do, or a name or label that no node has yet.
-    fn needs_up(&self, spec: Spec<'_>, swarm: &Observed) -> bool {
+    fn needs_up(&self, spec: &Spec, swarm: &SwarmSnapshot) -> bool {
         let switches =
             replaces::of(spec).next().is_some() && replaces::in_the_swarm(spec, swarm).next().is_none();
         (switches && !self.reconciler.installation.settings.policy.hosts)
-            || (self.behind.contains("nodes") && eligible(&pins::untied(spec), &swarm.nodes).is_empty())
+            || (self.behind.contains("nodes") && eligible(&pins::unpinned(spec), &swarm.members).is_empty())
     }
 
     /// Whether a service must be pinned to a folder that the limited login cannot look for. Without its pin, it could start
     /// on a node where that folder is empty.
-    fn cannot_pin(&self, specs: &[Value], swarm: &Observed) -> bool {
+    fn cannot_pin(&self, specs: &[Spec], swarm: &SwarmSnapshot) -> bool {
         if self.reconciler.installation.settings.policy.hosts {
             return false;
         }
         let inventory = &self.files.inventory;
-        let followed = ties::wanted(specs, swarm, inventory);
+        let followed = new_pins::wanted(specs, swarm, inventory);
         followed
             .iter()
-            .any(|name| ties::is_unplaced_folder(name, swarm) && !ties::is_in_share(name, inventory))
+            .any(|name| new_pins::is_unplaced_folder(name, swarm) && !new_pins::is_in_share(name, inventory))
     }
 
     /// A restart would give the service its old files, and `skep up` would not restart it again.
@@ -118,7 +116,7 @@ impl Deployment<'_> {
     async fn deploy(&self, read: &(Project, Stack), changed: &BTreeSet<String>) -> Result<(), Failure> {
         let (manager, stack) = (&self.reconciler.manager, &read.1);
         let observed = self.observe_with_networks(stack).await?;
-        let running = of_stack(&observed.services, &stack.name).map(|service| name(service).to_owned());
+        let running = of_stack(&observed.services, &stack.name).map(|service| service.name().to_owned());
         let mut kept: Vec<_> =
             running.chain(stack.services.iter().map(|service| service.name.clone())).collect();
         kept.retain(|name| !changed.iter().any(|key| *name == format!("{}_{key}", stack.name)));
@@ -128,9 +126,16 @@ impl Deployment<'_> {
         let causes = note_failures(&mut run);
         let flow = compare::workflow(self.reconciler, run).await;
         // Only `serve.images` decides when a tag gets another image.
-        let prepared =
-            Prepared::make(&flow, manager, &observed, read, Resolve::Changed, &options, Some(self.commit))
-                .await?;
+        let prepared = Prepared::make(
+            flow.connections(),
+            manager,
+            &observed,
+            read,
+            Resolve::Changed,
+            &options,
+            Some(self.commit),
+        )
+        .await?;
         let how = DeployMode { sends_logins: true, limit: START_LIMIT };
         let went_well = carry_out(&flow, manager, &prepared, how).await?;
         flow.end_on_swarm(exit::of(went_well), None).await;
@@ -143,17 +148,16 @@ impl Deployment<'_> {
     }
 
     /// Makes the external networks that the swarm lacks.
-    async fn observe_with_networks(&self, stack: &Stack) -> Result<Observed, Failure> {
+    async fn observe_with_networks(&self, stack: &Stack) -> Result<SwarmSnapshot, Failure> {
         let manager = &self.reconciler.manager;
-        let mut observed = manager.observe().await?;
+        let mut observed = manager.snapshot().await?;
         for network in
             stack.networks.iter().filter(|network| network.spec.is_none() && !network.is_of_the_node())
         {
-            if !observed.networks.iter().any(|there| Network(there).name() == network.name) {
-                let spec = request::overlay_network(&network.name);
-                manager.make_network(&spec).await?;
+            if !observed.networks.iter().any(|there| there.name() == network.name) {
+                manager.add_network(&request::overlay_network(&network.name).into()).await?;
                 self.reconciler.say(&format!("made the external network {}", network.name));
-                observed = manager.observe().await?;
+                observed = manager.snapshot().await?;
             }
         }
         Ok(observed)

@@ -61,7 +61,7 @@ fn inside_a_crate_each_module_uses_only_those_below_it() {
     let floor = |name: &str| modules.iter().position(|module| *module == name);
     for (file, code) in code() {
         let (src, module) = place(&file);
-        if WITH_FLOORS.contains(&src) && !["lib", "main", "fuzzing"].contains(&module) {
+        if WITH_FLOORS.contains(&src) && !["lib", "main", "fuzzing", "adapters"].contains(&module) {
             let own =
                 floor(module).unwrap_or_else(|| panic!("{file}: docs/contributing.md lacks this module"));
             let higher =
@@ -113,7 +113,9 @@ fn pure_crates_use_only_pure_crates_and_the_inventory() {
 
 #[test]
 fn only_the_library_gives_other_crates_a_second_name() {
-    for (file, code) in code().into_iter().filter(|(file, _)| file != "src/lib.rs") {
+    for (file, code) in
+        code().into_iter().filter(|(file, _)| file != "src/lib.rs" && !file.starts_with("src/adapters"))
+    {
         assert!(!code.contains("#[doc(hidden)]"), "{file}: only tests/cli/library.rs says what is promised");
         let is_alias =
             |line: &&str| line.starts_with("use skep_") && line.split("::").next().unwrap().contains(" as ");
@@ -164,7 +166,8 @@ fn fields(tokens: TokenStream, found: &mut Vec<String>) {
 
 #[test]
 fn only_the_views_and_the_conversion_name_the_fields_of_dockers_api() {
-    const OWNERS: [&str; 3] = ["crates/docker/src/", "crates/stack/src/convert", "crates/import/src/stack"];
+    const OWNERS: [&str; 4] =
+        ["crates/docker/src/", "src/adapters", "crates/stack/src/convert", "crates/import/src/stack"];
     // Properties of systemd's units, and a section of the inventory's schema.
     const OTHERS: [&str; 3] = [
         r#"agent/src/resource/dropin.rs: "NeedDaemonReload""#,
@@ -185,9 +188,10 @@ fn only_the_views_and_the_conversion_name_the_fields_of_dockers_api() {
 
 #[test]
 fn the_base_of_the_workflows_uses_no_feature() {
-    const BASE: &str = "ask booting concurrent_runs connections end exit failure history inputs manager observation \
+    const BASE: &str = "ask booting concurrent_runs connections end exit failure fleet history inputs manager \
                         read_hosts settle workflow";
-    const FEATURES: &str = "backup bundle floating gate image plugins serve_setup stack undo up volume watch";
+    const FEATURES: &str =
+        "backup bundle execute floating gate image plugins serve_setup stack undo up volume watch";
     let is_base =
         |file: &str| file == "src/run.rs" || BASE.split(' ').any(|name| file == format!("src/run/{name}.rs"));
     let base: Vec<_> = code().into_iter().filter(|(file, _)| is_base(file)).collect();

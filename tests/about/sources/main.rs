@@ -3,5 +3,6 @@
 mod architecture;
 mod files;
 mod manual;
+mod raw_json;
 mod remedies;
 mod traps;

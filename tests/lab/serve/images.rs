@@ -38,14 +38,18 @@ pub(super) fn images() {
     another_architecture_is_refused(&house);
     a_login_expires_at_the_pull(&house);
     a_limit_holds_up_only_its_image(&house);
+    an_image_waits_for_a_bound_file(&house);
     an_image_waits_for_the_window(&house);
 }
 
 /// Returns the secret of the webhooks.
 fn install(house: &House) -> String {
     registry::start(&house.bench, "n1");
-    let services = [("app", "app:1"), ("db", "app:1"), ("ten", "app:10")];
-    let services = services.map(|(name, image)| service(name, &format!("localhost:5000/{image}"), ON_HOST));
+    house.bench.on("n1", "touch /srv/ten.ini");
+    let with_file = &format!("{ON_HOST}, volumes: ['/srv/ten.ini:/ten.ini:ro']");
+    let services = [("app", "app:1", ON_HOST), ("db", "app:1", ON_HOST), ("ten", "app:10", with_file)];
+    let services =
+        services.map(|(name, image, rest)| service(name, &format!("localhost:5000/{image}"), rest));
     publish(house, "app/1", "1");
     publish(house, "app/10", "10");
     house.write("web.yml", format!("{HOST_NETWORK}services:\n{}", services.concat()));
@@ -186,6 +190,18 @@ fn another_architecture_is_refused(house: &House) {
 }
 
 /// The registry names the image, but does not give its layers.
+/// The running task keeps the file that is gone, but its successor could not start.
+fn an_image_waits_for_a_bound_file(house: &House) {
+    let before = house.inspect("web_ten", ".Version.Index");
+    house.bench.on("n1", "rm /srv/ten.ini");
+    publish(house, "app/10", "with-file");
+    reports(house, "web_ten cannot start again on n1: it binds /srv/ten.ini");
+    assert_eq!(house.inspect("web_ten", ".Version.Index"), before);
+    house.bench.on("n1", "touch /srv/ten.ini");
+    house.skep("serve now");
+    house.shows("web_ten", "/version", "with-file");
+}
+
 fn a_login_expires_at_the_pull(house: &House) {
     house.bench.on("n1", "touch /run/expired");
     publish(house, "app/1", "4");

@@ -7,7 +7,7 @@ use super::{NAS, PASSWORD, listed, skep, to_nas};
 use crate::advice::follow;
 use crate::support::Bench;
 
-/// `notes` follows its volume by its file. skep ties `wiki` to a node. A task that finds no page notes that.
+/// `notes` follows its volume by its file. skep pins `wiki` to a node. A task that finds no page notes that.
 const STACK: &str = r#"
 x-page: &page
   image: page

@@ -12,7 +12,7 @@ const PAGE: &str = "/var/lib/docker/volumes/web_db/_data/page";
 
 pub(super) fn run() {
     let bench = store::lab("real", 3, None);
-    an_untied_service_is_tied_where_it_runs(&bench);
+    an_unpinned_service_is_pinned_where_it_runs(&bench);
     an_outage(&bench);
     all_machines_are_lost_with_two_copies(&bench);
     a_volume_is_gone(&bench);
@@ -22,7 +22,7 @@ pub(super) fn run() {
 }
 
 /// A swarm without `backup` is as earlier versions have left it.
-fn an_untied_service_is_tied_where_it_runs(bench: &Bench) {
+fn an_unpinned_service_is_pinned_where_it_runs(bench: &Bench) {
     store::write(bench, "web.yml", "services: {db: {<<: *store, volumes: [db:/data]}}\nvolumes: {db: }\n");
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], &store::mirror(bench));
     skep(bench, "up").exits(0);
@@ -46,7 +46,7 @@ fn an_untied_service_is_tied_where_it_runs(bench: &Bench) {
     skep(bench, "up")
         .exits(0)
         .prints("n2 as the node of the volume web_db, so that its services run only there");
-    assert_eq!(bench.on("n2", "docker ps -q"), task, "the tie has replaced the task");
+    assert_eq!(bench.on("n2", "docker ps -q"), task, "the pin has replaced the task");
     skep(bench, "plan --exit-code").exits(0);
     skep(bench, "stack rollback web").exits(0);
     skep(bench, "plan --exit-code").exits(0);

@@ -1,7 +1,7 @@
 //! Reads an engine's answers to `/info` and `/nodes`, from Engine 20.10 on.
 
 use serde_json::Value;
-use skep_docker::{ClusterInfo, Info, Membership, Node};
+use skep_docker::{ClusterInfo, Info, Member, Membership};
 
 use super::settings::settings;
 use super::{Cluster, Running, SwarmNode, SwarmState, SwarmView, Trust};
@@ -61,42 +61,36 @@ fn cluster(cluster: ClusterInfo<'_>) -> Cluster {
     }
 }
 
-/// Reads `/nodes`. `root` is what the swarm reports about its own certificates.
-pub(super) fn nodes(nodes: &Value, root: &Value) -> Result<Vec<SwarmNode>, String> {
+/// Reads `/nodes`.
+pub(super) fn nodes(nodes: &Value, cluster: ClusterInfo<'_>) -> Result<Vec<SwarmNode>, String> {
     let nodes = nodes.as_array().ok_or("GET /nodes: the answer is not a list")?;
     // The manager that answers is a node itself, so the list is never empty: see `engine::manager`, which asks again.
     if nodes.is_empty() {
         return Err("GET /nodes: the list is empty, because a leader is being elected".to_owned());
     }
-    nodes.iter().map(|member| node(Node(member), root)).collect()
+    nodes.iter().map(|member| node(&Member::from(member.clone()), cluster)).collect()
 }
 
-fn node(node: Node<'_>, root: &Value) -> Result<SwarmNode, String> {
+fn node(node: &Member, cluster: ClusterInfo<'_>) -> Result<SwarmNode, String> {
     if node.id().is_empty() {
         return Err("GET /nodes: a node has no ID".to_owned());
     }
     Ok(SwarmNode {
         id: node.id().to_owned(),
         hostname: node.hostname().to_owned(),
-        role: node.role().to_owned(),
-        availability: node.availability().to_owned(),
-        state: node.state().to_owned(),
+        role: node.role().as_str().to_owned(),
+        availability: node.availability().as_str().to_owned(),
+        state: node.state().as_str().to_owned(),
         addr: node.address().to_owned(),
         leader: node.is_leader(),
-        reachability: node.reachability().map(str::to_owned),
+        reachability: node.reachability().map(|state| state.as_str().to_owned()),
         labels: node.labels().to_map(),
         engine_version: node.engine_version().to_owned(),
         architecture: node.platform().architecture().to_owned(),
-        certificate: trust(node.root(), root),
+        certificate: match node.has_root_of(cluster) {
+            Some(true) => Trust::Ready,
+            Some(false) => Trust::Outdated,
+            None => Trust::Unknown,
+        },
     })
-}
-
-/// Compares the certificate's root with the swarm's, like `docker node ls`.
-fn trust(own: &Value, root: &Value) -> Trust {
-    let tells = |info: &Value| info.as_object().is_some_and(|info| !info.is_empty());
-    match (tells(own), tells(root)) {
-        (true, true) if own == root => Trust::Ready,
-        (true, true) => Trust::Outdated,
-        _ => Trust::Unknown,
-    }
 }

@@ -21,9 +21,10 @@ pub(super) fn read(host: &Host, engine_ms: i64) -> Vec<String> {
         |pid| Some((port(&text(host, &format!("/proc/{pid}/cmdline")))?, processes::started_at(host, pid)?));
     let proxies = processes::search(host, "docker-proxy");
     let list = || http::get(&host.path(SOCKET), "/containers/json?all=1", Duration::from_secs(5)).ok();
-    let Some(Value::Array(containers)) = (!proxies.is_empty()).then(list).flatten() else {
+    let Some(listed) = (!proxies.is_empty()).then(list).flatten().filter(Value::is_array) else {
         return Vec::new();
     };
+    let containers: Vec<_> = Container::all(&listed).collect();
     // The proxies are read afterwards, so those of containers that have just ended are gone.
     let old = proxies.into_iter().filter_map(proxy).filter(|(_, started)| unix_ms() - started > YOUNG_MS);
     let kept =
@@ -38,10 +39,10 @@ fn port(command: &str) -> Option<String> {
 }
 
 /// A container that still waits for its volumes has its ports already, but does not list them.
-fn may_have(container: &Value, port: &str, engine_ms: i64, proxy_ms: i64) -> bool {
-    match Container(container).waits_since() {
+fn may_have(container: &Container, port: &str, engine_ms: i64, proxy_ms: i64) -> bool {
+    match container.waits_since() {
         Some(created) => (engine_ms - 1000..=proxy_ms + 1000).contains(&(created * 1000)),
-        None => !Container(container).has_exited() && Container(container).ports().any(|own| own == port),
+        None => !container.has_exited() && container.ports().any(|own| own == port),
     }
 }
 
@@ -64,7 +65,7 @@ mod tests {
         ] {
             let container =
                 json!({"State": state, "Created": created, "Ports": [{"PublicPort": 53, "Type": protocol}]});
-            assert_eq!(may_have(&container, &port, 100_000, 200_000), has, "{container}");
+            assert_eq!(may_have(&Container::from(&container), &port, 100_000, 200_000), has, "{container}");
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Reads recorded answers of engines in several versions and states.
 
+use skep_docker::ClusterInfo;
 use std::collections::HashMap;
 
 use super::*;
@@ -86,8 +87,8 @@ fn without_quorum_the_cause_is_kept() {
 
 #[test]
 fn a_list_of_nobody_is_no_answer() {
-    let error =
-        answers::nodes(&serde_json::json!([]), &Value::Null).expect_err("the manager is a node itself");
+    let error = answers::nodes(&serde_json::json!([]), ClusterInfo(&Value::Null))
+        .expect_err("the manager is a node itself");
     assert!(error.contains("list is empty"), "{error}");
 }
 
@@ -135,7 +136,8 @@ fn how_it_runs_is_told() {
 fn certificates_are_compared_with_the_swarms_root() {
     let trust = |own: Value, root: Value| {
         let node = serde_json::json!([{"ID": "a", "Description": {"TLSInfo": own}}]);
-        answers::nodes(&node, &root).expect("a node")[0].certificate
+        answers::nodes(&node, ClusterInfo(&serde_json::json!({"TLSInfo": root}))).expect("a node")[0]
+            .certificate
     };
     let info = |root: &str| serde_json::json!({"TrustRoot": root, "CertIssuerSubject": "x"});
     assert_eq!(trust(info("a"), info("a")), Trust::Ready);

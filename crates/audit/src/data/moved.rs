@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
-use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Node, Service, Spec, Task};
+use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::NODE_LABEL;
 use skep_plan::cluster::local_files::is_of_the_host;
@@ -12,7 +11,6 @@ use skep_plan::rules::or_ok;
 use skep_stack::local_files::{advice, local_volumes, moves_between, written_paths};
 use skep_stack::share_users::{TwoUsers, two_users};
 
-use crate::services::Services;
 use crate::{Check, CheckInput, Family, Finding};
 
 pub(crate) const MOVED: Check = Check {
@@ -36,26 +34,19 @@ pub(crate) const MOVED: Check = Check {
 const SERVICES: &str = "GET /services";
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    match case.services {
-        Some(Err(cause)) => vec![Finding::unknown("the services could not be read").seen(SERVICES, cause)],
-        Some(Ok(swarm)) if !swarm.services.is_empty() => {
-            let found = swarm.services.iter().flat_map(|service| {
-                judge(case, swarm, Service(service)).into_iter().chain(on_shares(
-                    case,
-                    swarm,
-                    Service(service).spec(),
-                ))
-            });
-            or_ok(found, || Finding::ok("no service leaves files behind when it moves"))
-        }
-        _ => Vec::new(),
+    if let Some(Err(cause)) = case.services {
+        return vec![Finding::unknown("the services could not be read").seen(SERVICES, cause)];
     }
+    let Some(swarm) = case.swarm().filter(|swarm| !swarm.services.is_empty()) else { return Vec::new() };
+    let found = swarm.services.iter().flat_map(|service| {
+        judge(case, &swarm, service).into_iter().chain(on_shares(case, &swarm, service.spec()))
+    });
+    or_ok(found, || Finding::ok("no service leaves files behind when it moves"))
 }
 
-fn judge(case: &CheckInput<'_>, services: &Services, service: Service<'_>) -> Option<Finding> {
-    let spec = service.spec().0;
-    let between: Vec<NodeName> =
-        moves_between(spec, &services.nodes).into_iter().map(Node).map(name).collect();
+fn judge(case: &CheckInput<'_>, swarm: &SwarmSnapshot, service: &Service) -> Option<Finding> {
+    let spec = service.spec();
+    let between: Vec<NodeName> = moves_between(spec, &swarm.members).into_iter().map(name).collect();
     if between.is_empty() {
         return None;
     }
@@ -64,8 +55,8 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: Service<'_>) -> Op
     if left.is_empty() {
         return None;
     }
-    let service_name = Spec(spec).name();
-    let on = with_tasks(services, service);
+    let service_name = spec.name();
+    let on: Vec<_> = swarm.occupied_by(service).into_iter().map(name).collect();
     let message =
         format!("if `{service_name}` moves to another node, it starts without its files in {}", list(&left));
     let runs =
@@ -75,7 +66,7 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: Service<'_>) -> Op
     let mut warning = Finding::warning(message)
         .seen(SERVICES, format!("{runs}, and may run on {}", list(&between)))
         .remedy(advice(node));
-    if Spec(spec).labels().stack().is_none() {
+    if spec.labels().stack().is_none() {
         warning = warning.remedy(format!(
             "docker service update --constraint-add node.labels.{NODE_LABEL}=={node} {service_name}   # on a manager; restarts it"
         ));
@@ -85,7 +76,7 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: Service<'_>) -> Op
 }
 
 /// Judges the shares to which a service writes as two users.
-fn on_shares(case: &CheckInput<'_>, services: &Services, spec: Spec<'_>) -> Vec<Finding> {
+fn on_shares(case: &CheckInput<'_>, swarm: &SwarmSnapshot, spec: &Spec) -> Vec<Finding> {
     let service = spec.name();
     let warning = |TwoUsers { share, message, help }| {
         Finding::warning(format!("`{service}`: {message}"))
@@ -93,19 +84,11 @@ fn on_shares(case: &CheckInput<'_>, services: &Services, spec: Spec<'_>) -> Vec<
             .remedy(help)
             .about([share.server.clone()])
     };
-    two_users(spec.0, &services.nodes, &case.inventory().shares).into_iter().map(warning).collect()
-}
-
-/// The nodes that have tasks of a service.
-fn with_tasks(services: &Services, service: Service<'_>) -> Vec<NodeName> {
-    let has_task = |node: &&Value| {
-        services.tasks.iter().map(Task).any(|task| service.has(task) && task.is_on(Node(node)))
-    };
-    services.nodes.iter().filter(has_task).map(Node).map(name).collect()
+    two_users(spec, &swarm.members, &case.inventory().shares).into_iter().map(warning).collect()
 }
 
 /// The name in the inventory, or else the host name.
-fn name(node: Node<'_>) -> NodeName {
+fn name(node: &Member) -> NodeName {
     node.name().into()
 }
 

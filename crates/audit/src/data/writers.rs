@@ -1,6 +1,5 @@
 //! Whether two tasks can write to the same files of a node.
 
-use skep_docker::Service;
 use skep_plan::rules::or_ok;
 use skep_stack::writers::Writers;
 
@@ -20,14 +19,11 @@ pub(crate) const WRITERS: Check = Check {
 };
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let Some(Ok(swarm)) = case.services.filter(|read| read.as_ref().is_ok_and(|it| !it.services.is_empty()))
-    else {
+    let Some(swarm) = case.swarm().filter(|swarm| !swarm.services.is_empty()) else {
         return Vec::new();
     };
-    let found = swarm
-        .services
-        .iter()
-        .filter_map(|service| Writers::of(Service(service).spec(), &case.inventory().shares));
+    let found =
+        swarm.services.iter().filter_map(|service| Writers::of(service.spec(), &case.inventory().shares));
     or_ok(found.map(|writers| writers.running()), || {
         Finding::ok("no two tasks write to the same local files")
     })

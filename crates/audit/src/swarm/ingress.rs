@@ -1,7 +1,5 @@
 //! Whether the swarm has the network for published ports.
 
-use skep_docker::Network;
-
 use crate::{Check, CheckInput, Family, Finding};
 
 pub(crate) const INGRESS: Check = Check {
@@ -15,8 +13,8 @@ pub(crate) const INGRESS: Check = Check {
 };
 
 fn ingress(case: &CheckInput<'_>) -> Vec<Finding> {
-    let Some(Ok(swarm)) = case.services else { return Vec::new() };
-    let finding = match swarm.networks.iter().any(|network| Network(network).is_ingress()) {
+    let Some(swarm) = case.swarm() else { return Vec::new() };
+    let finding = match swarm.networks.iter().any(|network| network.is_ingress()) {
         true => Finding::ok("the swarm has an ingress network"),
         false => Finding::warning(
             "the swarm has no ingress network, so services cannot publish ports on all nodes",

@@ -31,13 +31,13 @@ const SETS: [&str; 10] = [
 
 /// Whether the swarm replaces the tasks. It keeps them if only the labels of the service, the number of replicas or the
 /// update settings change. If only the placement changes, it keeps the tasks on nodes that are still allowed.
-pub fn replaces_tasks(running: Spec<'_>, wanted: Spec<'_>) -> bool {
+pub fn replaces_tasks(running: &Spec, wanted: &Spec) -> bool {
     !running.template().is_same(wanted.template()) || !running.has_endpoint_of(wanted)
 }
 
 /// Whether both have the same mode. Engines cannot change it.
-pub fn has_same_mode(one: Spec<'_>, other: Spec<'_>) -> bool {
-    mode(one.0) == mode(other.0)
+pub fn has_same_mode(one: &Spec, other: &Spec) -> bool {
+    mode(&one.json) == mode(&other.json)
 }
 
 fn mode(spec: &Value) -> Option<&String> {
@@ -47,12 +47,12 @@ fn mode(spec: &Value) -> Option<&String> {
 /// Removes the default values of a specification, and the labels in `ignored`. `names` are the names of networks by
 /// their IDs, and `clean` gives a path its plain form.
 pub fn without_defaults(
-    spec: Spec<'_>,
+    spec: &Spec,
     names: &BTreeMap<String, String>,
     ignored: &[&str],
     clean: fn(&str) -> String,
-) -> Value {
-    let mut spec = spec.0.clone();
+) -> Spec {
+    let mut spec = spec.json.clone();
     let mode = &mut spec["Mode"];
     *mode = match mode.as_object().and_then(|mode| mode.iter().find(|(_, value)| !value.is_null())) {
         Some((name, _)) if name == "Global" => json!({ name: "global" }),
@@ -82,7 +82,7 @@ pub fn without_defaults(
     for label in ignored {
         spec["Labels"].as_object_mut().map(|labels| labels.remove(*label));
     }
-    reduced("", &spec).unwrap_or_else(|| json!({}))
+    Spec::from(reduced("", &spec).unwrap_or_else(|| json!({})))
 }
 
 /// The numbers of a mode. 1 is the default.
@@ -146,9 +146,9 @@ fn is_default(parent: &str, key: &str, value: &Value) -> bool {
 }
 
 /// The values of a specification as text, by the keys of a compose file.
-pub fn parts(spec: Spec<'_>) -> BTreeMap<String, String> {
+pub fn parts(spec: &Spec) -> BTreeMap<String, String> {
     let mut parts = BTreeMap::new();
-    collect("", "", spec.0, &mut parts);
+    collect("", "", &spec.json, &mut parts);
     parts
 }
 

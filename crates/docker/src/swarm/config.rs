@@ -1,11 +1,13 @@
 //! Configs and secrets. The API treats both alike.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::time;
-use crate::Labels;
-use crate::json::text;
+use crate::json::{owned, text};
+use crate::{Labelled, Labels};
 
 /// Configs or secrets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,16 +44,42 @@ impl ConfigKind {
     }
 }
 
-view! {
-    /// An item of `/configs` or `/secrets`.
-    Config
+/// An item of `/configs` or `/secrets`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Config {
+    id: String,
+    name: String,
+    version: u64,
+    created: Timestamp,
+    json: Arc<Value>,
 }
 
-impl<'a> Config<'a> {
+impl From<Value> for Config {
+    fn from(json: Value) -> Self {
+        Self {
+            id: owned(&json["ID"]),
+            name: owned(&json["Spec"]["Name"]),
+            version: super::version(&json),
+            created: time(&json["CreatedAt"]),
+            json: Arc::new(json),
+        }
+    }
+}
+
+keeps_json!(Config);
+
+impl Labelled for Config {
+    fn stack(&self) -> Option<&str> {
+        self.labels().stack()
+    }
+}
+
+impl Config {
     /// The specification of a new one, without its content. `drivers` is an object with its drivers.
     pub fn spec(name: &str, labels: Value, drivers: &Value) -> Value {
         let mut spec = drivers.clone();
-        (spec["Name"], spec["Labels"]) = (name.into(), labels);
+        spec["Name"] = name.into();
+        spec["Labels"] = labels;
         spec
     }
 
@@ -63,46 +91,46 @@ impl<'a> Config<'a> {
     }
 
     /// Its own name and labels with this content, in base64.
-    pub fn with_data(self, data: &str) -> Value {
+    pub fn with_data(&self, data: &str) -> Value {
         json!({ "Name": self.name(), "Labels": self.labels().0, "Data": data })
     }
 
     /// Its ID.
-    pub fn id(self) -> &'a str {
-        text(&self.0["ID"])
+    pub fn id(&self) -> &str {
+        &self.id
     }
 
     /// Its name.
-    pub fn name(self) -> &'a str {
-        super::name(self.0)
+    pub fn name(&self) -> &str {
+        &self.name
     }
 
     /// Its labels.
-    pub fn labels(self) -> Labels<'a> {
-        Labels::of(self.0)
+    pub fn labels(&self) -> Labels<'_> {
+        Labels::of(&self.json)
     }
 
     /// When it was made.
-    pub fn created(self) -> Timestamp {
-        time(&self.0["CreatedAt"])
+    pub fn created(&self) -> Timestamp {
+        self.created
     }
 
     /// The content of a config, in base64.
-    pub fn data(self) -> Option<&'a str> {
-        self.0["Spec"]["Data"].as_str()
+    pub fn data(&self) -> Option<&str> {
+        self.json["Spec"]["Data"].as_str()
     }
 
     /// Whether it has the drivers that this object names: one that stores it, and one for its templates.
-    pub fn has_drivers(self, drivers: &Value) -> bool {
+    pub fn has_drivers(&self, drivers: &Value) -> bool {
         ["Driver", "Templating"]
             .iter()
-            .all(|key| text(&self.0["Spec"][key]["Name"]) == text(&drivers[key]["Name"]))
+            .all(|key| text(&self.json["Spec"][key]["Name"]) == text(&drivers[key]["Name"]))
     }
 
     /// The path of a request that creates a config, or changes the labels of `old` unless somebody else has done so.
-    pub fn write_path(old: Option<Self>) -> String {
+    pub fn write_path(old: Option<&Self>) -> String {
         old.map_or("/configs/create".to_owned(), |old| {
-            format!("/configs/{}/update?version={}", old.id(), super::version(old.0))
+            format!("/configs/{}/update?version={}", old.id(), old.version)
         })
     }
 }

@@ -1,65 +1,103 @@
 //! Networks.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 
 use super::filled;
-use crate::json::{items, text};
+use crate::json::{items, owned};
+use crate::{Labelled, Labels};
 
-view! {
-    /// An item of `/networks`, or the specification of a new network.
-    Network
+/// An item of `/networks`, or the specification of a new network.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Network {
+    id: String,
+    name: String,
+    driver: String,
+    is_ingress: bool,
+    is_encrypted: bool,
+    is_unallocated: bool,
+    subnets: Vec<String>,
+    json: Arc<Value>,
 }
 
-impl<'a> Network<'a> {
+impl From<Value> for Network {
+    fn from(json: Value) -> Self {
+        let subnets = items(&json["IPAM"]["Config"]).filter_map(|pool| filled(&pool["Subnet"]));
+        Self {
+            id: owned(&json["Id"]),
+            name: owned(&json["Name"]),
+            driver: owned(&json["Driver"]),
+            is_ingress: json["Ingress"] == true,
+            is_encrypted: json["Options"].get("encrypted").is_some(),
+            is_unallocated: json["Scope"] == "swarm" && json["Driver"] == "",
+            subnets: subnets.map(str::to_owned).collect(),
+            json: Arc::new(json),
+        }
+    }
+}
+
+keeps_json!(Network);
+
+impl Labelled for Network {
+    fn stack(&self) -> Option<&str> {
+        Labels::of(&self.json).stack()
+    }
+}
+
+impl Network {
     /// Its ID.
-    pub fn id(self) -> &'a str {
-        text(&self.0["Id"])
+    pub fn id(&self) -> &str {
+        &self.id
     }
 
     /// Its name.
-    pub fn name(self) -> &'a str {
-        text(&self.0["Name"])
+    pub fn name(&self) -> &str {
+        &self.name
     }
 
     /// Whether requests to published ports reach their tasks through it.
-    pub fn is_ingress(self) -> bool {
-        self.0["Ingress"] == true
+    pub fn is_ingress(&self) -> bool {
+        self.is_ingress
     }
 
     /// Whether its packets are encrypted between nodes.
-    pub fn is_encrypted(self) -> bool {
-        self.0["Options"].get("encrypted").is_some()
+    pub fn is_encrypted(&self) -> bool {
+        self.is_encrypted
     }
 
     /// Whether it has the driver `overlay`.
-    pub fn is_overlay(self) -> bool {
-        self.0["Driver"] == "overlay"
+    pub fn is_overlay(&self) -> bool {
+        self.driver == "overlay"
     }
 
     /// Whether the swarm has accepted it, but has given it no addresses. Its tasks stay `new`.
-    pub fn is_unallocated(self) -> bool {
-        self.0["Scope"] == "swarm" && self.0["Driver"] == ""
+    pub fn is_unallocated(&self) -> bool {
+        self.is_unallocated
     }
 
     /// Its subnets.
-    pub fn subnets(self) -> Vec<&'a str> {
-        items(&self.0["IPAM"]["Config"]).filter_map(|pool| filled(&pool["Subnet"])).collect()
+    pub fn subnets(&self) -> Vec<&str> {
+        self.subnets.iter().map(String::as_str).collect()
     }
 
     /// Its main settings, by their keys in a compose file.
-    pub fn settings(self) -> [(&'static str, &'a Value); 4] {
+    pub fn settings(&self) -> [(&'static str, &Value); 4] {
         [
             ("driver", "Driver"),
             ("internal", "Internal"),
             ("attachable", "Attachable"),
             ("enable_ipv6", "EnableIPv6"),
         ]
-        .map(|(key, field)| (key, &self.0[field]))
+        .map(|(key, field)| (key, &self.json[field]))
     }
 
     /// The names of the driver's options in `wanted` that it lacks, or has with another value.
-    pub fn other_options<'w>(self, wanted: Network<'w>) -> Vec<&'w str> {
-        let options = wanted.0["Options"].as_object().into_iter().flatten();
-        options.filter(|(name, value)| self.0["Options"][name] != **value).map(|(name, _)| &**name).collect()
+    pub fn other_options<'w>(&self, wanted: &'w Self) -> Vec<&'w str> {
+        let options = wanted.json["Options"].as_object().into_iter().flatten();
+        options
+            .filter(|(name, value)| self.json["Options"][name] != **value)
+            .map(|(name, _)| &**name)
+            .collect()
     }
 }

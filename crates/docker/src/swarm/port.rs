@@ -36,7 +36,7 @@ impl<'a> Port<'a> {
     }
 
     /// Whether a manager refuses one of the two. Services can have the same host port on different nodes.
-    pub fn conflicts_with(&self, spec: Spec<'_>) -> bool {
+    pub fn conflicts_with(&self, spec: &Spec) -> bool {
         let is_same = |other: Port<'_>| {
             (self.number, self.protocol) == (other.number, other.protocol) && !(self.on_host && other.on_host)
         };

@@ -1,14 +1,27 @@
 //! Services, as managers report them.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{Port, Spec, Task, time};
-use crate::json::text;
+use crate::json::{owned, text};
+use crate::{Labelled, Labels};
 
-view! {
-    /// An item of `/services`.
-    Service
+/// An item of `/services`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Service {
+    id: String,
+    version: u64,
+    created: Timestamp,
+    updated: Timestamp,
+    update: UpdateState,
+    update_began: Option<Timestamp>,
+    /// The number of the newest run of a job.
+    job_run: Option<u64>,
+    /// It also has the specifications and the ports, which are documents.
+    json: Arc<Value>,
 }
 
 /// How far the last update of a service is.
@@ -31,6 +44,18 @@ pub enum UpdateState {
 }
 
 impl UpdateState {
+    fn read(word: &str) -> Self {
+        match word {
+            "updating" => Self::Updating,
+            "paused" => Self::Paused,
+            "completed" => Self::Completed,
+            "rollback_started" => Self::RollbackStarted,
+            "rollback_paused" => Self::RollbackPaused,
+            "rollback_completed" => Self::RollbackCompleted,
+            _ => Self::None,
+        }
+    }
+
     /// Whether the swarm is replacing tasks, in either direction.
     pub fn is_underway(self) -> bool {
         matches!(self, Self::Updating | Self::RollbackStarted)
@@ -57,98 +82,115 @@ pub enum Rollback {
     Possible,
 }
 
-impl<'a> Service<'a> {
-    /// A service that has nothing but its specification, and the one for a rollback.
-    pub fn with_specs(spec: Spec<'_>, previous: Option<Spec<'_>>) -> Value {
-        let mut service = json!({ "Spec": spec.0 });
-        if let Some(previous) = previous {
-            service["PreviousSpec"] = previous.0.clone();
+impl From<Value> for Service {
+    fn from(json: Value) -> Self {
+        Self {
+            id: owned(&json["ID"]),
+            version: super::version(&json),
+            created: time(&json["CreatedAt"]),
+            updated: time(&json["UpdatedAt"]),
+            update: UpdateState::read(text(&json["UpdateStatus"]["State"])),
+            update_began: text(&json["UpdateStatus"]["StartedAt"]).parse().ok(),
+            job_run: super::job_run(&json["JobStatus"]),
+            json: Arc::new(json),
         }
-        service
+    }
+}
+
+keeps_json!(Service);
+
+impl Labelled for Service {
+    fn stack(&self) -> Option<&str> {
+        self.labels().stack()
+    }
+}
+
+impl Service {
+    /// A service that has nothing but its specification, and the one for a rollback.
+    pub fn with_specs(spec: &Spec, previous: Option<&Spec>) -> Self {
+        Self::from(json!({ "Spec": spec.json(), "PreviousSpec": previous.map(Spec::json) }))
     }
 
     /// Its ID.
-    pub fn id(self) -> &'a str {
-        text(&self.0["ID"])
+    pub fn id(&self) -> &str {
+        &self.id
     }
 
     /// Its name.
-    pub fn name(self) -> &'a str {
+    pub fn name(&self) -> &str {
         self.spec().name()
     }
 
+    /// Its labels.
+    pub fn labels(&self) -> Labels<'_> {
+        self.spec().labels()
+    }
+
     /// Its specification.
-    pub fn spec(self) -> Spec<'a> {
-        Spec(&self.0["Spec"])
+    pub fn spec(&self) -> &Spec {
+        Spec::of(&self.json["Spec"])
     }
 
     /// The specification before its last change. A new service has none, and neither has one that was rolled back.
-    pub fn previous(self) -> Option<Spec<'a>> {
-        self.0.get("PreviousSpec").filter(|spec| spec.is_object()).map(Spec)
+    pub fn previous(&self) -> Option<&Spec> {
+        let previous = &self.json["PreviousSpec"];
+        previous.is_object().then(|| Spec::of(previous))
     }
 
     /// The number that changes with each change of it.
-    pub fn version(self) -> u64 {
-        super::version(self.0)
+    pub fn version(&self) -> u64 {
+        self.version
     }
 
     /// The path of a request that changes it, unless somebody else has done so.
-    pub fn update_path(self) -> String {
-        format!("/services/{}/update?version={}", self.id(), self.version())
+    pub fn update_path(&self) -> String {
+        format!("/services/{}/update?version={}", self.id, self.version)
     }
 
     /// When it was made.
-    pub fn created(self) -> Timestamp {
-        time(&self.0["CreatedAt"])
+    pub fn created(&self) -> Timestamp {
+        self.created
     }
 
     /// When it was last changed.
-    pub fn updated(self) -> Timestamp {
-        time(&self.0["UpdatedAt"])
+    pub fn updated(&self) -> Timestamp {
+        self.updated
     }
 
     /// How far its last update is.
-    pub fn update(self) -> UpdateState {
-        match text(&self.0["UpdateStatus"]["State"]) {
-            "updating" => UpdateState::Updating,
-            "paused" => UpdateState::Paused,
-            "completed" => UpdateState::Completed,
-            "rollback_started" => UpdateState::RollbackStarted,
-            "rollback_paused" => UpdateState::RollbackPaused,
-            "rollback_completed" => UpdateState::RollbackCompleted,
-            _ => UpdateState::None,
-        }
-    }
-
-    /// None if its specification does not come from a rollback. Only a rollback leaves no previous specification.
-    pub fn rollback(self) -> Option<Rollback> {
-        Some(match (self.update(), self.previous()) {
-            (UpdateState::RollbackStarted, _) => Rollback::Underway,
-            (UpdateState::RollbackPaused, _) => Rollback::Paused,
-            (UpdateState::RollbackCompleted, _) => Rollback::Done,
-            (UpdateState::Completed, None) => Rollback::DoneAsUpdate,
-            (_, None) => Rollback::Possible,
-            (_, Some(_)) => return None,
-        })
+    pub fn update(&self) -> UpdateState {
+        self.update
     }
 
     /// When that update began.
-    pub fn update_began(self) -> Option<Timestamp> {
-        self.0["UpdateStatus"]["StartedAt"].as_str()?.parse().ok()
+    pub fn update_began(&self) -> Option<Timestamp> {
+        self.update_began
+    }
+
+    /// None if its specification does not come from a rollback. Only a rollback leaves no previous specification.
+    pub fn rollback(&self) -> Option<Rollback> {
+        match (self.update, self.previous()) {
+            (UpdateState::RollbackStarted, _) => Some(Rollback::Underway),
+            (UpdateState::RollbackPaused, _) => Some(Rollback::Paused),
+            (UpdateState::RollbackCompleted, _) => Some(Rollback::Done),
+            (UpdateState::Completed, None) => Some(Rollback::DoneAsUpdate),
+            (_, None) => Some(Rollback::Possible),
+            (_, Some(_)) => None,
+        }
     }
 
     /// Whether a task belongs to it.
-    pub fn has(self, task: Task<'_>) -> bool {
-        task.service_id() == self.id()
+    pub fn has(&self, task: &Task) -> bool {
+        task.service_id() == self.id
     }
 
     /// Whether one of its tasks belongs to its newest run. Only a job has several.
-    pub fn is_newest_run(self, task: Task<'_>) -> bool {
-        task.0["JobIteration"] == self.0["JobStatus"]["JobIteration"]
+    pub fn is_newest_run(&self, task: &Task) -> bool {
+        task.job_run == self.job_run
     }
 
     /// The ports that it has, with those that the swarm has chosen.
-    pub fn ports(self) -> impl Iterator<Item = Port<'a>> {
-        Port::all(&self.0["Endpoint"])
+    pub fn ports(&self) -> impl Iterator<Item = Port<'_>> {
+        Port::all(&self.json["Endpoint"])
     }
 }

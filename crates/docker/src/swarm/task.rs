@@ -1,131 +1,222 @@
 //! Tasks, as managers report them.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
+use serde_json::Value;
 
-use super::filled;
-use super::{Port, Template, time};
-use crate::Node;
-use crate::json::text;
+use super::{Port, Template, filled, time};
+use crate::Member;
+use crate::json::{owned, text};
 
-view! {
-    /// An item of `/tasks`.
-    Task
+states! {
+    /// How far a task is, in the order of its life.
+    TaskState {
+        /// It waits for its addresses.
+        New = "new",
+        /// It has them.
+        Allocated = "allocated",
+        /// It waits for a node.
+        Pending = "pending",
+        /// The scheduler has chosen its node.
+        Assigned = "assigned",
+        /// Its node knows of it.
+        Accepted = "accepted",
+        /// Its node pulls the image and creates the container.
+        Preparing = "preparing",
+        /// It waits for its start, as during the delay of a restart.
+        Ready = "ready",
+        /// Its container is starting, or is not healthy yet.
+        Starting = "starting",
+        /// Its container runs.
+        Running = "running",
+        /// Its program has ended with 0.
+        Complete = "complete",
+        /// The swarm has stopped it.
+        Shutdown = "shutdown",
+        /// Its program has ended with an error.
+        Failed = "failed",
+        /// Its node could not start it.
+        Rejected = "rejected",
+        /// Its service was removed or scaled down.
+        Remove = "remove",
+        /// Its node has been down for a long time.
+        Orphaned = "orphaned",
+    }
 }
 
-impl<'a> Task<'a> {
+/// An item of `/tasks`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Task {
+    id: String,
+    service_id: String,
+    node_id: Option<String>,
+    slot: Option<u64>,
+    created: Timestamp,
+    state: TaskState,
+    since: Timestamp,
+    desired_state: TaskState,
+    error: Option<String>,
+    message: Option<String>,
+    container_id: Option<String>,
+    exit_code: Option<i64>,
+    /// The number of its run, if it belongs to a job.
+    pub(super) job_run: Option<u64>,
+    /// It also has the template and the ports, which are documents.
+    json: Arc<Value>,
+}
+
+impl From<Value> for Task {
+    fn from(json: Value) -> Self {
+        let status = &json["Status"];
+        Self {
+            id: owned(&json["ID"]),
+            service_id: owned(&json["ServiceID"]),
+            node_id: filled(&json["NodeID"]).map(str::to_owned),
+            slot: json["Slot"].as_u64().filter(|slot| *slot > 0),
+            created: time(&json["CreatedAt"]),
+            state: TaskState::read(text(&status["State"])),
+            since: time(&status["Timestamp"]),
+            desired_state: TaskState::read(text(&json["DesiredState"])),
+            error: filled(&status["Err"]).map(str::to_owned),
+            message: status["Message"].as_str().map(str::to_owned),
+            container_id: filled(&status["ContainerStatus"]["ContainerID"]).map(str::to_owned),
+            exit_code: status["ContainerStatus"]["ExitCode"].as_i64(),
+            job_run: super::job_run(&json),
+            json: Arc::new(json),
+        }
+    }
+}
+
+keeps_json!(Task);
+
+impl Task {
     /// Its ID.
-    pub fn id(self) -> &'a str {
-        text(&self.0["ID"])
+    pub fn id(&self) -> &str {
+        &self.id
     }
 
     /// The ID of its service.
-    pub fn service_id(self) -> &'a str {
-        text(&self.0["ServiceID"])
+    pub fn service_id(&self) -> &str {
+        &self.service_id
     }
 
     /// The ID of its node. None until the scheduler has chosen one.
-    pub fn node_id(self) -> Option<&'a str> {
-        filled(&self.0["NodeID"])
+    pub fn node_id(&self) -> Option<&str> {
+        self.node_id.as_deref()
     }
 
-    /// Whether it belongs to this node.
-    pub fn is_on(self, node: Node<'_>) -> bool {
-        self.node_id() == Some(node.id())
+    /// Whether it belongs to this member.
+    pub fn is_on(&self, member: &Member) -> bool {
+        self.node_id() == Some(member.id())
     }
 
     /// The number of its replica. None for a global service.
-    pub fn slot(self) -> Option<u64> {
-        self.0["Slot"].as_u64().filter(|slot| *slot > 0)
+    pub fn slot(&self) -> Option<u64> {
+        self.slot
     }
 
     /// What it runs.
-    pub fn template(self) -> Template<'a> {
-        Template(&self.0["Spec"])
+    pub fn template(&self) -> Template<'_> {
+        Template(&self.json["Spec"])
     }
 
     /// When it was made.
-    pub fn created(self) -> Timestamp {
-        time(&self.0["CreatedAt"])
+    pub fn created(&self) -> Timestamp {
+        self.created
     }
 
-    /// Its state, such as `running`.
-    pub fn state(self) -> &'a str {
-        text(&self.0["Status"]["State"])
-    }
-
-    /// Since when it has that state, as the engine writes it.
-    pub fn since_text(self) -> &'a str {
-        text(&self.0["Status"]["Timestamp"])
+    /// How far it is. The swarm keeps the last state of a task whose node is down.
+    pub fn state(&self) -> TaskState {
+        self.state
     }
 
     /// Since when it has that state.
-    pub fn since(self) -> Timestamp {
-        self.since_text().parse().unwrap_or_default()
+    pub fn since(&self) -> Timestamp {
+        self.since
+    }
+
+    /// The same as the engine writes it.
+    pub fn since_text(&self) -> &str {
+        text(&self.json["Status"]["Timestamp"])
     }
 
     /// The state that the swarm wants it to reach.
-    pub fn desired_state(self) -> &'a str {
-        text(&self.0["DesiredState"])
+    pub fn desired_state(&self) -> TaskState {
+        self.desired_state
     }
 
     /// Whether it will never run again.
-    pub fn has_ended(self) -> bool {
-        ["complete", "shutdown", "failed", "rejected", "remove", "orphaned"].contains(&self.state())
+    pub fn has_ended(&self) -> bool {
+        use TaskState::{Complete, Failed, Orphaned, Rejected, Remove, Shutdown};
+        matches!(self.state, Complete | Shutdown | Failed | Rejected | Remove | Orphaned)
     }
 
     /// Whether the swarm wants it to run, now or after a delay.
-    pub fn should_run(self) -> bool {
-        ["ready", "running", "complete"].contains(&self.desired_state()) && !self.has_ended()
+    pub fn should_run(&self) -> bool {
+        use TaskState::{Complete, Ready, Running};
+        matches!(self.desired_state, Ready | Running | Complete) && !self.has_ended()
     }
 
     /// Whether its node has begun with it, and it has not ended. A task that is only assigned is removed at once.
-    pub fn is_at_work(self) -> bool {
-        ["preparing", "ready", "starting", "running"].contains(&self.state())
+    pub fn is_at_work(&self) -> bool {
+        use TaskState::{Preparing, Ready, Running, Starting};
+        matches!(self.state, Preparing | Ready | Starting | Running)
     }
 
     /// Whether the scheduler has found no node for it.
-    pub fn is_unplaced(self) -> bool {
-        self.state() == "pending" && self.error().is_some()
+    pub fn is_unplaced(&self) -> bool {
+        self.state == TaskState::Pending && self.error.is_some()
     }
 
     /// Whether it waits for its addresses.
-    pub fn is_unallocated(self) -> bool {
-        self.state() == "new" && self.should_run()
+    pub fn is_unallocated(&self) -> bool {
+        self.state == TaskState::New && self.should_run()
     }
 
     /// Whether the swarm has ended it because its node has lost a label, as in the move of a volume.
-    pub fn is_evicted(self) -> bool {
-        self.state() == "rejected" && self.error() == Some("assigned node no longer meets constraints")
+    pub fn is_evicted(&self) -> bool {
+        self.state == TaskState::Rejected && self.error() == Some("assigned node no longer meets constraints")
     }
 
     /// Whether it has stopped as it should, and the engine could then not remove its network. Two tasks that stop at once
     /// both try that.
-    pub fn failed_in_clean_up(self) -> bool {
-        !self.should_run() && self.error().is_some_and(|error| error.contains("while removing network"))
+    pub fn failed_in_clean_up(&self) -> bool {
+        !self.should_run() && self.error_has("while removing network")
     }
 
-    /// What went wrong.
-    pub fn error(self) -> Option<&'a str> {
-        filled(&self.0["Status"]["Err"])
+    /// Whether its node lacks a path that it binds.
+    pub fn lacks_bound_path(&self) -> bool {
+        self.error_has("bind source path does not exist")
+    }
+
+    /// What went wrong, in the words of the engine.
+    pub fn error(&self) -> Option<&str> {
+        self.error.as_deref()
+    }
+
+    /// Whether these words are in its error.
+    pub fn error_has(&self, words: &str) -> bool {
+        self.error().is_some_and(|error| error.contains(words))
     }
 
     /// What its node does with it.
-    pub fn message(self) -> Option<&'a str> {
-        self.0["Status"]["Message"].as_str()
+    pub fn message(&self) -> Option<&str> {
+        self.message.as_deref()
     }
 
     /// The ID of its container, once it has had one.
-    pub fn container_id(self) -> Option<&'a str> {
-        filled(&self.0["Status"]["ContainerStatus"]["ContainerID"])
+    pub fn container_id(&self) -> Option<&str> {
+        self.container_id.as_deref()
     }
 
     /// The exit code of its container.
-    pub fn exit_code(self) -> Option<i64> {
-        self.0["Status"]["ContainerStatus"]["ExitCode"].as_i64()
+    pub fn exit_code(&self) -> Option<i64> {
+        self.exit_code
     }
 
     /// The ports that it has on its node.
-    pub fn ports(self) -> impl Iterator<Item = Port<'a>> {
-        Port::all(&self.0["Status"]["PortStatus"])
+    pub fn ports(&self) -> impl Iterator<Item = Port<'_>> {
+        Port::all(&self.json["Status"]["PortStatus"])
     }
 }

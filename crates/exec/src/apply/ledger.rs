@@ -30,7 +30,7 @@ pub async fn change<T>(api: &Api, change: impl Fn(&mut Ledger) -> T) -> Result<T
             return Ok(result);
         }
         let spec = request::config_of_labels(CONFIG, &json!({ LABEL: label(&ledger) }));
-        let path = Config::write_path(config.as_ref().map(Config));
+        let path = Config::write_path(config.as_ref());
         match api.post(DOING, &path, &spec, None).await {
             Err(Error::Refused { status, message, .. })
                 if (status == 409 || message.contains("out of sequence")) && tries.next().is_some() => {}
@@ -45,9 +45,9 @@ fn label(ledger: &Ledger) -> String {
     label.to_string()
 }
 
-fn of(config: &Value) -> Result<Ledger, Error> {
-    let label = serde_json::from_str::<Value>(Config(config).labels().get(LABEL).unwrap_or_default())
-        .unwrap_or_default();
+fn of(config: &Config) -> Result<Ledger, Error> {
+    let label =
+        serde_json::from_str::<Value>(config.labels().get(LABEL).unwrap_or_default()).unwrap_or_default();
     let known = (label["version"] == VERSION).then(|| serde_json::from_value(label).ok()).flatten();
     known.ok_or_else(|| Error::Refused {
         doing: "read the state of `skep serve`",
@@ -56,10 +56,10 @@ fn of(config: &Value) -> Result<Ledger, Error> {
     })
 }
 
-async fn config(api: &Api) -> Result<Option<Value>, Error> {
+async fn config(api: &Api) -> Result<Option<Config>, Error> {
     match api.get("read the state of `skep serve`", &format!("/configs/{CONFIG}")).await {
         Err(Error::Refused { status: 404, .. }) => Ok(None),
-        read => read.map(|config| (Config(&config).name() == CONFIG).then_some(config)),
+        read => read.map(Config::from).map(|config| (config.name() == CONFIG).then_some(config)),
     }
 }
 
@@ -70,7 +70,7 @@ mod tests {
     #[test]
     fn version_1_is_read_whole_and_a_newer_one_is_refused() {
         let stored = include_str!("../../../../tests/fixtures/serve/ledger-v1.json");
-        let read = |label: &str| of(&json!({ "Spec": { "Labels": { LABEL: label } } }));
+        let read = |label: &str| of(&json!({ "Spec": { "Labels": { LABEL: label } } }).into());
         let ledger = read(stored).unwrap();
         assert!(ledger.is_paused("db", "main") && !ledger.is_paused("web", "app"));
         assert_eq!(

@@ -1,23 +1,25 @@
 //! Reads and changes stacks through the engine of a manager.
 
+pub mod adapters;
 pub mod change;
 mod deploy;
 mod images;
 mod logs;
 mod networks;
+mod pins;
 mod remove;
 mod send;
-mod ties;
-mod unchecked;
+
 mod versions;
 mod wait;
 
 use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
-use skep_docker::{Network, Service, Task};
+use serde_json::json;
+use skep_docker::Network;
+use skep_docker::SwarmSnapshot;
+use skep_docker::Task;
 use skep_engine::{Api, Error, SOCKET, query};
-use skep_stack::plan::Observed;
 
 use crate::fleet::HostSession;
 
@@ -25,8 +27,7 @@ pub use deploy::Deploy;
 pub use images::{Resolve, image, images, platform, to_resolve};
 pub use logs::{Line, LogRange, Logs, logs};
 pub use remove::{clean, clean_as_planned};
-#[expect(deprecated, reason = "programs that use the library keep them")]
-pub use unchecked::{deploy, remove, replace, restart, rollback};
+
 pub use versions::{Contents, versions};
 pub use wait::Waiting;
 
@@ -65,28 +66,28 @@ impl Manager {
     ///
     /// # Errors
     /// If the engine does not answer, or is not a manager.
-    pub async fn observe(&self) -> Result<Observed, Error> {
-        let mut observed = Observed {
-            networks: self.api.networks().await?,
-            configs: self.api.list("list the configs", "/configs").await?,
-            secrets: self.api.list("list the secrets", "/secrets").await?,
-            ..self.running().await?
+    pub async fn snapshot(&self) -> Result<SwarmSnapshot, Error> {
+        let mut swarm = SwarmSnapshot {
+            networks: self.api.swarm_networks().await?,
+            configs: self.api.objects("list the configs", "/configs").await?,
+            secrets: self.api.objects("list the secrets", "/secrets").await?,
+            ..self.task_snapshot().await?
         };
-        let unlisted = self.unlisted_networks(&observed).await?;
-        observed.networks.extend(unlisted);
-        Ok(observed)
+        let unlisted = self.unlisted_networks(&swarm).await?;
+        swarm.networks.extend(unlisted);
+        Ok(swarm)
     }
 
     /// Reads the networks that every node has by default, such as `host`. Services refer to them by ID, but the swarm
     /// does not list them.
-    async fn unlisted_networks(&self, observed: &Observed) -> Result<Vec<Value>, Error> {
-        let templates = observed.services.iter().map(|one| Service(one).spec().template());
+    async fn unlisted_networks(&self, swarm: &SwarmSnapshot) -> Result<Vec<Network>, Error> {
+        let templates = swarm.services.iter().map(|one| one.spec().template());
         let targets: BTreeSet<&str> = templates.flat_map(|template| template.networks()).collect();
-        let is_listed = |id: &str| observed.networks.iter().any(|network| Network(network).id() == id);
+        let is_listed = |id: &str| swarm.networks.iter().any(|network| network.id() == id);
         let mut unlisted = Vec::new();
         for id in targets.iter().filter(|id| !is_listed(id)) {
             match self.api.get("read a network", &format!("/networks/{}", query(id))).await {
-                Ok(network) => unlisted.push(network),
+                Ok(network) => unlisted.push(network.into()),
                 Err(Error::Refused { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -97,21 +98,22 @@ impl Manager {
     /// Lists only the services, tasks and nodes.
     ///
     /// # Errors
-    /// As [`Manager::observe`].
-    pub async fn running(&self) -> Result<Observed, Error> {
-        self.api.running().await
+    /// As [`Manager::snapshot`].
+    pub async fn task_snapshot(&self) -> Result<SwarmSnapshot, Error> {
+        self.api.task_snapshot().await
     }
 
     /// The same, and asks which tasks of these services are up to date. Tasks do not show all that this depends on.
-    async fn look(&self, ids: &[&str]) -> Result<Observed, Error> {
-        let mut observed = self.running().await?;
-        let known = observed.services.iter().map(|service| Service(service).id());
+    async fn look(&self, ids: &[&str]) -> Result<SwarmSnapshot, Error> {
+        let mut swarm = self.task_snapshot().await?;
+        let known = swarm.services.iter().map(|service| service.id());
         let ids: Vec<_> = known.filter(|id| ids.contains(id)).collect();
         if !ids.is_empty() {
             let filters = query(&json!({ "service": ids, "_up-to-date": ["true"] }).to_string());
-            let current = self.api.list("list the tasks", &format!("/tasks?filters={filters}")).await?;
-            observed.current = Some(current.iter().map(|task| Task(task).id().to_owned()).collect());
+            let current: Vec<Task> =
+                self.api.objects("list the tasks", &format!("/tasks?filters={filters}")).await?;
+            swarm.current = Some(current.iter().map(|task| task.id().to_owned()).collect());
         }
-        Ok(observed)
+        Ok(swarm)
     }
 }

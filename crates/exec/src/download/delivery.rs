@@ -4,6 +4,7 @@ use secrecy::SecretString;
 use skep_agent::host::{Fault, locked};
 use skep_agent::resource::Progress;
 use skep_base::fetch::{Asker, Cause, FetchError};
+use skep_docker::Info;
 use skep_engine::{Api, SOCKET};
 use skep_inventory::model::NodeName;
 use skep_stack::image::Image;
@@ -75,7 +76,8 @@ impl Delivery {
         let local = self.image.local(&self.digest);
         let is_local = self.image.digest.is_none();
         if is_local
-            || Store::of(&api.get("name its image store", "/info").await.map_err(fault)?) == Store::Containerd
+            || Store::from(Info(&api.get("name its image store", "/info").await.map_err(fault)?))
+                == Store::Containerd
         {
             // A tag may move to a newer image. With the local name, a rollback still finds this one.
             // It comes last, because it shows that the node has the image.

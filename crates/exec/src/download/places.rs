@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use skep_base::fetch::{Cause, FetchError};
 use skep_docker::Info;
+use skep_docker::text;
 use skep_http::{Login, Repository, Trust};
 use skep_stack::image::{HUB, Image};
 use skep_stack::login::{Logins, basic, identity_token};
-use skep_stack::tasks::text;
 
 use serde_json::{Map, Value};
 

@@ -2,7 +2,7 @@
 
 use http_body_util::{BodyExt, Limited};
 use serde_json::Value;
-use skep_docker::{Node, Platform};
+use skep_docker::{Member, Platform};
 use skep_http::Repository;
 
 use super::manifest::{LARGEST, Manifest, Part};
@@ -29,12 +29,12 @@ pub async fn only_platform(repository: &Repository, digest: &str) -> Option<Valu
 }
 
 /// Whether two digests are known to have the same images for all these members of a swarm.
-pub async fn are_alike(repository: &Repository, digests: [&str; 2], nodes: &[Value]) -> bool {
+pub async fn are_alike(repository: &Repository, digests: [&str; 2], nodes: &[Member]) -> bool {
     let images = async |digest: &str| {
         let manifest = manifest(repository, digest).await?;
         let is_used = |part: &&Part| {
             let platform = Platform::of_registry(&part.platform);
-            nodes.iter().any(|node| Platform(&platform).fits(Node(node).platform()))
+            nodes.iter().any(|node| Platform(&platform).fits(node.platform()))
         };
         let mut own: Vec<_> =
             manifest.manifests.iter().filter(is_used).map(|part| part.digest.clone()).collect();

@@ -1,11 +1,16 @@
 //! The project `shop` runs on n2: `app` depends on `db`.
 
-use serde_json::json;
+use serde_json::{Value, json};
+use skep_docker::read_all;
 use skep_stack::convert::convert;
 use skep_stack::load::Project;
-use skep_stack::plan::plan;
+use skep_stack::plan::Options;
+use skep_world::World;
 
 use super::*;
+use crate::deployment::{Deployment, DeploymentFacts};
+use crate::safeguards::OF_FILES;
+use crate::{Origin, Verdict};
 
 const FILE: &str = r#"
 x-deploy: &here {placement: {constraints: ["node.labels.skep.node == n2"]}}
@@ -16,9 +21,15 @@ volumes: {data: }"#;
 
 struct Shop {
     file: String,
-    swarm: Observed,
-    engines: Engines,
+    swarm: SwarmSnapshot,
+    /// The containers and images of n2, as its engine lists them. None if no engine answers.
+    n2: Option<Listed>,
     options: Options,
+}
+
+struct Listed {
+    containers: Vec<Value>,
+    images: Vec<Value>,
 }
 
 impl Shop {
@@ -33,12 +44,8 @@ impl Shop {
             ["app", "db"].map(|name| json!({"Id": name, "RepoTags": [format!("localhost/{name}:1")]})).into();
         Self {
             file: FILE.to_owned(),
-            swarm: Observed { nodes: vec![node("n1"), node("n2")], ..Observed::default() },
-            engines: [
-                ("n1".into(), Contents::default()),
-                ("n2".into(), Contents { containers, images, networks: Vec::new() }),
-            ]
-            .into(),
+            swarm: SwarmSnapshot { members: read_all(["n1", "n2"].map(node)), ..SwarmSnapshot::default() },
+            n2: Some(Listed { containers, images }),
             options: Options::default(),
         }
     }
@@ -47,13 +54,24 @@ impl Shop {
         convert(&Project::of_text(&self.file, Default::default()), "shop").0
     }
 
-    fn n2(&mut self) -> &mut Contents {
-        self.engines.get_mut(&NodeName::from("n2")).unwrap()
+    fn n2(&mut self) -> &mut Listed {
+        self.n2.as_mut().unwrap()
+    }
+
+    fn engines(&self) -> Engines {
+        let Some(Listed { containers, images }) = &self.n2 else { return Engines::new() };
+        let containers = containers.iter().map(Container::from).collect();
+        let images = images.iter().map(StoredImage::from).collect();
+        [
+            ("n1".into(), Contents::default()),
+            ("n2".into(), Contents { containers, images, networks: Vec::new() }),
+        ]
+        .into()
     }
 
     fn deploy(&mut self) {
         self.swarm.services =
-            self.stack().services.iter().map(|it| json!({"ID": it.key, "Spec": it.spec})).collect();
+            self.stack().services.iter().map(|it| json!({"ID": it.key, "Spec": it.spec}).into()).collect();
     }
 
     fn switched(&mut self) {
@@ -61,23 +79,39 @@ impl Shop {
         self.n2().containers.iter_mut().for_each(|it| it["State"] = "exited".into());
     }
 
-    /// The switch and what its plan says, in each direction.
-    fn plans(&self) -> [(Switch, String); 2] {
-        let stack = &self.stack();
-        let input = Input { stack, swarm: &self.swarm, engines: &self.engines };
-        let planned = plan(stack, &self.swarm, &Default::default(), &Default::default(), &self.options);
-        let (mut planned, mut back) =
-            (Planned { shown: StackPlan::default(), ..planned }, StackPlan::default());
-        let said = |plan: &StackPlan| {
-            let lines = |kind, all: &[Finding]| {
-                String::from_iter(all.iter().map(|it| format!("{kind}: {}\n", it.message)))
-            };
-            lines("error", &plan.problems) + &lines("warning", &plan.warnings)
+    /// The switch and what the safeguards make of it, in each direction.
+    fn verdicts(&self, stack: &Stack) -> [(Switch, Verdict); 2] {
+        let judge = |origin| {
+            let mut verdict = Verdict::default();
+            OF_FILES.iter().for_each(|safeguard| safeguard.judge(origin, &mut verdict));
+            verdict
         };
+        let world = World::new("home").manager("n1").worker("n2");
+        let deployment = Deployment {
+            stack,
+            swarm: &self.swarm,
+            inventory: world.view().inventory,
+            options: &self.options,
+            commit: None,
+            facts: DeploymentFacts { engines: self.engines(), ..DeploymentFacts::default() },
+        };
+        let draft = deployment.plan();
+        let input = Input { stack, swarm: &self.swarm, engines: &deployment.facts.engines };
+        let back = Switch { containers: input.back(), ..Switch::default() };
         [
-            (input.forth(&self.options, &mut planned), said(&planned.shown)),
-            (Switch { containers: input.back(&mut back), ..Switch::default() }, said(&back)),
+            (draft.change.switch.clone(), judge(Origin::Deployment(&draft))),
+            (back, judge(Origin::SwitchBack(&input))),
         ]
+    }
+
+    /// The same with the findings as text.
+    fn plans(&self) -> [(Switch, String); 2] {
+        let lines = |kind, all: &[Finding]| {
+            String::from_iter(all.iter().map(|it| format!("{kind}: {}\n", it.message)))
+        };
+        let said =
+            |verdict: Verdict| lines("error", &verdict.refusals) + &lines("warning", &verdict.warnings);
+        self.verdicts(&self.stack()).map(|(switch, verdict)| (switch, said(verdict)))
     }
 }
 
@@ -100,7 +134,7 @@ fn containers_stop_and_start_in_the_order_of_their_services() {
         (again.containers, back.containers, said + &said_back),
         (Vec::new(), forth.containers, String::new())
     );
-    shop.swarm.services.iter_mut().for_each(|it| it["Spec"]["Name"] = "earlier".into());
+    shop.swarm.services.iter_mut().for_each(|it| it.edit(|json| json["Spec"]["Name"] = "earlier".into()));
     assert_eq!(shop.plans()[0].0.containers, [], "a rename is not a switch");
     shop.swarm.services.pop();
     assert!(!shop.plans()[0].0.goes_back, "a stack that runs is never removed for a failure");
@@ -109,13 +143,14 @@ fn containers_stop_and_start_in_the_order_of_their_services() {
 #[test]
 fn a_container_away_from_the_real_copy_leads_to_a_choice_between_the_copies() {
     let mut shop = Shop::new();
-    shop.swarm.nodes[0]["Spec"]["Labels"]["skep.volume.shop_data"] = "here".into();
+    shop.swarm.members[0].edit(|json| json["Spec"]["Labels"]["skep.volume.shop_data"] = "here".into());
     let mut stack = shop.stack();
-    stack.services.iter_mut().for_each(|it| _ = pins::add(&mut it.spec, &["shop_data".to_owned()]));
-    let mut shown = StackPlan::default();
-    let input = Input { stack: &stack, swarm: &shop.swarm, engines: &shop.engines };
-    input.take_over(Spec(&stack.services[1].spec), &mut shown);
-    assert!(shown.problems[0].help().ends_with("`skep volume use shop_data n2`"), "{:?}", shown.problems);
+    stack
+        .services
+        .iter_mut()
+        .for_each(|it| _ = pins::add(Spec::of_mut(&mut it.spec), &["shop_data".to_owned()]));
+    let [(_, Verdict { refusals, .. }), _] = shop.verdicts(&stack);
+    assert!(refusals.iter().any(|it| it.help().ends_with("`skep volume use shop_data n2`")), "{refusals:?}");
 }
 
 #[test]
@@ -127,11 +162,11 @@ fn no_service_starts_beside_a_container_or_away_from_its_files() {
             "error: shop_db replaces db on n2, so it must start there",
         ),
         (
-            |shop| shop.swarm.nodes[1]["Spec"]["Availability"] = "drain".into(),
+            |shop| shop.swarm.members[1].edit(|json| json["Spec"]["Availability"] = "drain".into()),
             "error: shop_db replaces db on n2, so it must start there",
         ),
         (
-            |shop| shop.engines.clear(),
+            |shop| shop.n2 = None,
             "error: shop_db replaces containers, and skep cannot see whether they run on n2",
         ),
         (
@@ -164,8 +199,10 @@ fn the_way_back_needs_all_containers_and_the_newest_files() {
     let cases: [Case; 6] = [
         (
             |shop| {
-                let spec = &mut shop.swarm.services[1]["Spec"];
-                (spec["Name"], spec["Labels"][skep_docker::NAMESPACE]) = ("store_db".into(), "store".into());
+                shop.swarm.services[1].edit(|json| {
+                    json["Spec"]["Name"] = "store_db".into();
+                    json["Spec"]["Labels"][skep_docker::NAMESPACE] = "store".into();
+                });
             },
             "error: store_db has the files of the containers of shop_db",
         ),
@@ -177,9 +214,9 @@ fn the_way_back_needs_all_containers_and_the_newest_files() {
             "error: db cannot start, because its network shop_default is gone",
         ),
         (|shop| drop(shop.n2().containers.pop()), "error: n2 has no container db"),
-        (|shop| shop.engines.clear(), "error: the engine of n2, which has db, does not answer"),
+        (|shop| shop.n2 = None, "error: the engine of n2, which has db, does not answer"),
         (
-            |shop| shop.swarm.services[1]["Spec"]["TaskTemplate"]["Placement"] = json!({}),
+            |shop| shop.swarm.services[1].edit(|json| json["Spec"]["TaskTemplate"]["Placement"] = json!({})),
             "error: shop_db is not bound to one node",
         ),
         (|shop| shop.n2().images.clear(), "warning: db has another image than shop_db"),

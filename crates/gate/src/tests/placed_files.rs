@@ -7,7 +7,7 @@ use super::*;
 fn warnings(node: &str, change: tree::Change) -> Vec<String> {
     let plan = plan(node, [Action::Change(Change::Tree(change))]);
     assert!(concerns_tasks(&plan));
-    check(&plan, &Home::new().input()).warnings.iter().map(|warning| warning.message.clone()).collect()
+    check(&plan, &Home::new().input()).plan().warnings.iter().map(|warning| warning.message.clone()).collect()
 }
 
 fn whole(path: &str) -> tree::Change {
@@ -32,9 +32,9 @@ fn a_service_is_named_if_it_loses_what_it_binds() {
 fn a_restart_is_refused_if_no_node_has_a_bound_path() {
     let home = Home::new();
     let restart = StackChange::restart(&[&home.swarm.services[0]], &home.swarm);
-    let asked = check(&restart, &home.input()).verdict.paths;
+    let asked = check(&restart, &home.input()).verdict().paths.clone();
     assert!(asked[&NodeName::from("n2")].contains(std::path::Path::new("/srv/db")));
-    let refusals = check(&restart, &GateInput { absent: asked, ..home.input() }).verdict.refusals;
+    let refusals = check(&restart, &home.input_with(|facts| facts.absent = asked)).verdict().refusals.clone();
     assert!(refusals.iter().any(|it| it.message.starts_with("db cannot start again")), "{refusals:?}");
 }
 

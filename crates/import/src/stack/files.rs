@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use skep_agent::mask::masked_output;
 use skep_base::words::list;
-use skep_docker::{Config, ConfigKind, NAMESPACE, Service, VERSION_OF, text};
+use skep_docker::{Config, ConfigKind, NAMESPACE, VERSION_OF, text};
 use skep_stack::plan::{advice, of_stack};
 
 use super::Writer;
@@ -45,15 +45,14 @@ impl<'a> Writer<'a> {
             return self.configs.external(name);
         };
         // During an update, services may have two versions of one config.
-        let is_only_version =
-            own.iter().filter(|other| first_name(**other) == first_name(config)).count() == 1;
+        let is_only_version = own.iter().filter(|other| first_name(other) == first_name(config)).count() == 1;
         let name = if is_only_version { first_name(config) } else { name };
         let owner = self.own_key(name).unwrap_or(name);
         let labels = self.variables.mapping_without(owner, config.labels().0, &[NAMESPACE, VERSION_OF]);
         let key = self.configs.own(name, |key| {
             vec![
                 ("file", Part::text(&format!("./configs/{key}"))),
-                ("template_driver", same(&config.0["Spec"]["Templating"]["Name"])),
+                ("template_driver", same(&config.json()["Spec"]["Templating"]["Name"])),
                 ("labels", labels.clone()),
             ]
         });
@@ -63,14 +62,12 @@ impl<'a> Writer<'a> {
     }
 
     /// The stack's own configs or secrets that its services use.
-    fn used(&self, kind: ConfigKind) -> Vec<Config<'a>> {
+    fn used(&self, kind: ConfigKind) -> Vec<&'a Config> {
         let services = of_stack(&self.swarm.services, self.stack);
-        let names: BTreeSet<_> = services
-            .flat_map(|one| Service(one).spec().template().uses(kind))
-            .map(|(name, _)| name)
-            .collect();
+        let names: BTreeSet<_> =
+            services.flat_map(|one| one.spec().template().uses(kind)).map(|(name, _)| name).collect();
         let all = if kind == ConfigKind::Config { &self.swarm.configs } else { &self.swarm.secrets };
-        of_stack(all, self.stack).map(Config).filter(|one| names.contains(one.name())).collect()
+        of_stack(all, self.stack).filter(|one| names.contains(one.name())).collect()
     }
 
     pub(super) fn warn_of_secrets(&mut self) {
@@ -86,7 +83,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-fn first_name(config: Config<'_>) -> &str {
+fn first_name(config: &Config) -> &str {
     config.labels().get(VERSION_OF).unwrap_or(config.name())
 }
 

@@ -1,7 +1,7 @@
 //! Writes how a service is connected to networks, and declares them.
 
 use serde_json::Value;
-use skep_docker::{NAMESPACE, Network, text};
+use skep_docker::{Labelled, Network, text};
 
 use super::Writer;
 use super::values::{items, same, unless, words};
@@ -33,9 +33,8 @@ impl Writer<'_> {
 
     /// Declares a network, and returns its key.
     fn network(&mut self, name: &str) -> String {
-        let is_own =
-            |network: &&Value| Network(network).name() == name && network["Labels"][NAMESPACE] == self.stack;
-        let Some(network) = self.swarm.networks.iter().find(is_own) else {
+        let is_own = |network: &&Network| network.name() == name && network.stack() == Some(self.stack);
+        let Some(network) = self.swarm.networks.iter().find(is_own).map(Network::json) else {
             return self.networks.external(name);
         };
         let owner = self.own_key(name).unwrap_or(name);

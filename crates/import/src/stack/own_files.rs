@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use skep_base::words::list;
-use skep_docker::{Spec, text};
+use skep_docker::{Spec, SwarmSnapshot, text};
 use skep_inventory::yaml::{self, Yaml};
 use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
 use skep_stack::image::Image;
-use skep_stack::plan::{Images, Observed, advice};
+use skep_stack::plan::{Images, advice};
 use skep_stack::replaces;
 
 use super::container::Inspected;
@@ -86,7 +86,7 @@ impl Project<'_> {
         files: BTreeMap<String, Vec<u8>>,
         own: &Yaml,
     ) -> Result<Imported, String> {
-        let swarm = Observed::default();
+        let swarm = SwarmSnapshot::default();
         let (mut whole, mut added) = (Writer::new(stack, &swarm), Writer::new(stack, &swarm));
         let key_of = |name: &str| {
             let mut declared = own.get("networks").into_iter().flat_map(Yaml::entries);
@@ -101,8 +101,10 @@ impl Project<'_> {
                 .ok_or_else(|| format!("they have no service {key}"))?;
             let spec = self.specification(stack, key, registries);
             let all = whole.of_container(key, &spec);
-            let has_image =
-                written.get("image").and_then(word).is_some_and(|it| is_same_image(it, Spec(&spec).image()));
+            let has_image = written
+                .get("image")
+                .and_then(word)
+                .is_some_and(|it| is_same_image(it, Spec::of(&spec).image()));
             // Under another name, the files mean other volumes.
             let is_renamed = |mount: &Value| stack != self.name && mount["Type"] == "volume";
             let mounts = mounts_of(&spec).filter(|mount| is_renamed(mount) || !has_mount(written, mount));
@@ -174,11 +176,11 @@ impl Project<'_> {
     }
 
     /// The warning if a service would not run as the container that it replaces. The gate compares images and files.
-    pub fn drift(&self, service: Spec<'_>) -> Option<Finding> {
+    pub fn drift(&self, service: &Spec) -> Option<Finding> {
         let (key, first) =
             self.each().find(|(_, it)| replaces::of(service).any(|old| old.name == it.name()))?;
         let runs = self.specification(service.labels().stack()?, key, &Images::new());
-        let pairs = settings(service.0, first).into_iter().zip(settings(&runs, first));
+        let pairs = settings(service.json(), first).into_iter().zip(settings(&runs, first));
         let keys =
             Vec::from_iter(pairs.filter(|(one, other)| one != other).map(|((key, _), _)| format!("`{key}`")));
         (!keys.is_empty()).then(|| {
@@ -206,8 +208,8 @@ fn mounts_of(spec: &Value) -> impl Iterator<Item = &Value> {
 /// A mount as the writer takes it.
 fn plain(mount: &Value) -> Value {
     let spec = json!({"TaskTemplate": {"ContainerSpec": {"Mounts": [mount]}}});
-    let usual = skep_docker::compare::without_defaults(Spec(&spec), &BTreeMap::new(), &[], str::to_owned);
-    mounts_of(&usual).next().cloned().unwrap_or_default()
+    let usual = skep_docker::compare::without_defaults(Spec::of(&spec), &BTreeMap::new(), &[], str::to_owned);
+    mounts_of(usual.json()).next().cloned().unwrap_or_default()
 }
 
 fn path(value: &Value) -> PathBuf {
@@ -249,9 +251,10 @@ fn effect(spec: &Value, container: Inspected<'_>, written: &Yaml) -> Vec<(&'stat
         let [source, target] = ["Source", "Target"].map(|key| text(&mount[key]).trim_end_matches('/'));
         (target, source, mount["ReadOnly"] == true)
     });
-    let image = Image::read(Spec(spec).image());
+    let image = Image::read(Spec::of(spec).image());
     let image = [("image", json!([image.familiar(), image.digest]))];
-    let rest = [("volumes", json!(BTreeSet::from_iter(mounts))), ("replicas", Spec(spec).replicas().into())];
+    let rest =
+        [("volumes", json!(BTreeSet::from_iter(mounts))), ("replicas", Spec::of(spec).replicas().into())];
     [&image[..], &settings(spec, container), &rest].concat()
 }
 
@@ -269,7 +272,7 @@ fn settings(spec: &Value, container: Inspected<'_>) -> [(&'static str, Value); 5
         [.., entrypoint, command] => [entrypoint, command],
     };
     let variables = words(&usual["Env"]).chain(words(&own["Env"])).filter_map(|one| one.split_once('='));
-    let ports = Spec(spec).ports().map(|port| (port.to_string(), port.on_host));
+    let ports = Spec::of(spec).ports().map(|port| (port.to_string(), port.on_host));
     [
         ("command", command.concat().into()),
         ("environment", json!(BTreeMap::from_iter(variables))),

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use skep_docker::compare::without_defaults;
-use skep_docker::{COMPOSE_PROJECT, IMAGE, Labels, NODE_LABEL, Spec, text};
+use skep_docker::{COMPOSE_PROJECT, IMAGE, Labels, NODE_LABEL, Spec, SwarmSnapshot, text};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_stack::image::Image;
-use skep_stack::plan::{Images, Observed};
+use skep_stack::plan::Images;
 use skep_stack::replaces::{self, Replaced};
 
 use super::container::Inspected;
@@ -95,7 +95,7 @@ impl<'a> Project<'a> {
 
     /// Writes a stack from the containers. `registries` says what the names of their images stand for today.
     pub fn import(&self, stack: &str, registries: &Images) -> Imported {
-        let swarm = Observed::default();
+        let swarm = SwarmSnapshot::default();
         let mut writer = Writer::new(stack, &swarm);
         let key_of = |network: &str| self.network_key(network);
         let services = self.each().map(|(key, first)| {
@@ -176,7 +176,11 @@ impl<'a> Project<'a> {
 
 impl Writer<'_> {
     pub(super) fn of_container(&mut self, key: &str, spec: &Value) -> Part {
-        self.service(key, Spec(spec), &without_defaults(Spec(spec), &BTreeMap::new(), &[], str::to_owned))
+        self.service(
+            key,
+            Spec::of(spec),
+            without_defaults(Spec::of(spec), &BTreeMap::new(), &[], str::to_owned).json(),
+        )
     }
 }
 

@@ -12,7 +12,7 @@ use crate::document::Part;
 
 impl Writer<'_> {
     /// `usual` is the specification without defaults.
-    pub(super) fn service(&mut self, key: &str, running: Spec<'_>, usual: &Value) -> Part {
+    pub(super) fn service(&mut self, key: &str, running: &Spec, usual: &Value) -> Part {
         let task = &usual["TaskTemplate"];
         let container = &task["ContainerSpec"];
         let (dns, log) = (&container["DNSConfig"], &task["LogDriver"]);
@@ -100,7 +100,7 @@ impl Writer<'_> {
 }
 
 /// The image as its file named it. `docker service update --image` changes the image, but not that name.
-fn image(running: Spec<'_>) -> String {
+fn image(running: &Spec) -> String {
     let written = running.written_image().filter(|written| has_image(running, written));
     let has_tag = |name: &String| name.rsplit('/').next().is_some_and(|last| last.contains(':'));
     let tagged = || Some(without_digest(running.image())).filter(has_tag);

@@ -1,5 +1,6 @@
 //! Tests that convert → import → convert gives the same specifications, and how the files look.
 
+use skep_docker::SwarmSnapshot;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -11,7 +12,6 @@ use skep_docker::NAMESPACE;
 use skep_stack::compare::compare_services;
 use skep_stack::convert::{Content, FileObject, Stack, convert};
 use skep_stack::load::{Request, load};
-use skep_stack::plan::Observed;
 
 use super::{COMPOSE_FILE, Imported, import};
 
@@ -46,18 +46,18 @@ fn content(object: &FileObject) -> Option<Vec<u8>> {
 }
 
 /// A swarm that has this stack.
-fn running(stack: &Stack) -> Observed {
+fn running(stack: &Stack) -> SwarmSnapshot {
     let stored = |object: &FileObject| {
         Some(
             json!({"Spec": {"Name": object.name, "Labels": object.labels, "Data": STANDARD.encode(content(object)?)}}),
         )
     };
-    Observed {
-        services: stack.services.iter().map(|service| json!({"Spec": service.spec})).collect(),
-        networks: stack.networks.iter().filter_map(|network| network.spec.clone()).collect(),
-        configs: stack.configs.iter().filter_map(stored).collect(),
-        secrets: stack.secrets.iter().filter_map(stored).collect(),
-        ..Observed::default()
+    SwarmSnapshot {
+        services: stack.services.iter().map(|service| json!({"Spec": service.spec}).into()).collect(),
+        networks: stack.networks.iter().filter_map(|network| network.wanted()).collect(),
+        configs: stack.configs.iter().filter_map(stored).map(Into::into).collect(),
+        secrets: stack.secrets.iter().filter_map(stored).map(Into::into).collect(),
+        ..SwarmSnapshot::default()
     }
 }
 
@@ -66,7 +66,7 @@ fn text(imported: &Imported, path: &str) -> String {
 }
 
 /// Imports the stack `home`, and checks that its files describe what runs.
-fn comes_back(swarm: &Observed) -> Imported {
+fn comes_back(swarm: &SwarmSnapshot) -> Imported {
     let (imported, folder) = (import("home", swarm).unwrap(), tempfile::tempdir().unwrap());
     for (path, file) in &imported.files {
         assert!(path.split('/').all(|part| !["", ".", ".."].contains(&part)), "{path}");
@@ -80,15 +80,15 @@ fn comes_back(swarm: &Observed) -> Imported {
     let again = running(&stack);
     assert_eq!(again.services.len(), swarm.services.len());
     for (before, after) in swarm.services.iter().zip(&again.services) {
-        let difference = compare_services(&before["Spec"], &after["Spec"], &Default::default());
-        assert_eq!(difference.changes, [], "{before}\n{written}");
+        let difference = compare_services(before.spec(), after.spec(), &Default::default());
+        assert_eq!(difference.changes, [], "{before:?}\n{written}");
     }
     assert!(again.configs.iter().all(|config| swarm.configs.contains(config)), "{written}");
-    let settings = |swarm: &Observed| -> Vec<Value> {
+    let settings = |swarm: &SwarmSnapshot| -> Vec<Value> {
         let of = |it: &Value| {
             json!(["Name", "Driver", "Options", "Internal", "Attachable", "Labels"].map(|key| &it[key]))
         };
-        let mut all: Vec<_> = swarm.networks.iter().map(of).collect();
+        let mut all: Vec<_> = swarm.networks.iter().map(|network| of(network.json())).collect();
         all.sort_by_key(Value::to_string);
         all
     };
@@ -202,7 +202,7 @@ configs: {site: {content: 'password: sesame'}}";
     assert_eq!(text(&imported, ".gitignore"), "/.env\n/configs/site\n");
 }
 
-fn plain() -> Observed {
+fn plain() -> SwarmSnapshot {
     running(&of_texts(&["services: {a: {image: 'x:1'}}"]).unwrap())
 }
 
@@ -210,7 +210,7 @@ fn plain() -> Observed {
 fn an_image_that_was_updated_by_hand_is_the_one_that_runs() {
     for (runs, written) in [("x:2@sha256:12", "x:2"), ("x@sha256:12", "x@sha256:12")] {
         let mut swarm = plain();
-        swarm.services[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] = runs.into();
+        swarm.services[0].edit(|json| json["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] = runs.into());
         assert_eq!(
             text(&import("home", &swarm).unwrap(), COMPOSE_FILE),
             format!("services:\n  a:\n    image: {written}\n")
@@ -221,7 +221,7 @@ fn an_image_that_was_updated_by_hand_is_the_one_that_runs() {
 #[test]
 fn a_service_with_another_name_is_refused() {
     let mut swarm = plain();
-    swarm.services[0]["Spec"]["Name"] = "other".into();
+    swarm.services[0].edit(|json| json["Spec"]["Name"] = "other".into());
     assert!(import("home", &swarm).is_err_and(|refusal| refusal.help().contains("--label-rm")));
 }
 
@@ -236,7 +236,8 @@ proptest! {
         let [value, name, path, config] = <[String; 4]>::try_from(texts).unwrap();
         let (mut swarm, config) = (plain(), format!("home_{}", config.replace(|c: char| !c.is_ascii_alphanumeric(), "") + "c"));
         let labels = json!({NAMESPACE: "home"});
-        let container = &mut swarm.services[0]["Spec"]["TaskTemplate"]["ContainerSpec"];
+        let mut service = swarm.services[0].json().clone();
+let container = &mut service["Spec"]["TaskTemplate"]["ContainerSpec"];
         container["Args"] = json!([value, name]);
         container["Env"] = json!([format!("A={value}"), format!("PASSWORD={value}")]);
         container["Labels"][format!("l{name}")] = value.clone().into();
@@ -245,15 +246,16 @@ proptest! {
             {"Type": "volume", "Source": format!("home_{name}v"), "Target": "/v", "VolumeOptions": {"Labels": labels}},
         ]);
         container["Configs"] = json!([{"ConfigName": config, "File": {"Name": format!("/{path}"), "UID": "0", "GID": "0", "Mode": 0}}]);
-        swarm.configs = vec![json!({"Spec": {"Name": config, "Labels": labels, "Data": STANDARD.encode(&value)}})];
+        swarm.services[0] = service.into();
+        swarm.configs = vec![json!({"Spec": {"Name": config, "Labels": labels, "Data": STANDARD.encode(&value)}}).into()];
         comes_back(&swarm);
     }
 
     #[test]
     fn no_name_leads_out_of_the_folder(name in "(home_)?[./a\\\\]{0,8}") {
         let mut swarm = plain();
-        swarm.services[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["Configs"] = json!([{"ConfigName": name}]);
-        swarm.configs = vec![json!({"Spec": {"Name": name, "Labels": {NAMESPACE: "home"}, "Data": "eA=="}})];
+        swarm.services[0].edit(|json| json["Spec"]["TaskTemplate"]["ContainerSpec"]["Configs"] = json!([{"ConfigName": name}]));
+        swarm.configs = vec![json!({"Spec": {"Name": name, "Labels": {NAMESPACE: "home"}, "Data": "eA=="}}).into()];
         let paths: Vec<_> = import("home", &swarm).unwrap().files.into_keys().collect();
         let file = paths[1].strip_prefix("configs/").unwrap();
         prop_assert!(!file.is_empty() && !file.starts_with('.') && !file.contains(['/', '\\']), "{file}");

@@ -4,9 +4,7 @@ use serde_json::Value;
 
 use crate::document::Part;
 
-pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> + Clone {
-    list.as_array().into_iter().flatten()
-}
+pub(super) use skep_docker::items;
 
 pub(super) fn words(list: &Value) -> impl Iterator<Item = &str> {
     items(list).filter_map(Value::as_str)

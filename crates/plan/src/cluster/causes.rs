@@ -11,11 +11,11 @@ use crate::cluster::membership::{Membership, NodeStanding, is_manager};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::quorum;
-use crate::cluster::{Finding, Host, View, lost};
+use crate::cluster::{ClusterView, Finding, Host, NextCommand, lost};
 
 impl Membership {
     /// The cause for each host that has one.
-    pub(super) fn find_causes(&self, view: &View<'_>) -> BTreeMap<NodeName, Finding> {
+    pub(super) fn find_causes(&self, view: &ClusterView<'_>) -> BTreeMap<NodeName, Finding> {
         let cause = |node: &Node, host: &Host| {
             let is_ours =
                 !matches!(self.standing(&node.name), NodeStanding::Foreign { .. } | NodeStanding::Outside);
@@ -25,8 +25,8 @@ impl Membership {
                     "{} does not find its swarm: all managers have changed while it was away",
                     node.name
                 );
-                let help = "run `skep up`, which writes the addresses of the new managers to its files";
-                self.is_stranded(host).then(|| Finding::of(&node.name, message, help))
+                let next = NextCommand::up("writes the addresses of the new managers to its files");
+                self.is_stranded(host).then(|| Finding::fixed_by(&node.name, message, next))
             };
             let own = no_start(&node.name, host).or_else(|| self.damaged_log(view, &node.name));
             own.or_else(moved).or_else(is_stranded)
@@ -61,7 +61,7 @@ impl Membership {
     }
 
     /// If the swarm has a leader, the manager only has to join again.
-    fn damaged_log(&self, view: &View<'_>, node: &NodeName) -> Option<Finding> {
+    fn damaged_log(&self, view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> {
         let NodeStanding::Error { cause } = self.standing(node) else { return None };
         let is_other_manager = |other: &Node| {
             let is_off = !view.hosts.contains_key(&other.name)
@@ -99,32 +99,28 @@ fn no_start(node: &NodeName, host: &Host) -> Option<Finding> {
         return Some(Finding::of(node, format!("{unit} does not start on {node}: {line}"), help));
     };
     let file = typed_word(&path.to_string_lossy());
-    let help = match damaged {
-        Damaged::Addresses => "run `skep up`, which writes it again".to_owned(),
-        Damaged::Tasks => "run `skep up`, which sets it aside; the managers send its tasks again".to_owned(),
+    let message = format!("{unit} does not work on {node}, because {file} is damaged: {line}");
+    let effect = match damaged {
+        Damaged::Addresses => "writes it again",
+        Damaged::Tasks => "sets it aside; the managers send its tasks again",
         Damaged::Networks => {
-            "run `skep up`, which sets it aside; the networks of the swarm come back by themselves, \
-                              and `docker compose up --force-recreate` makes those of other containers again"
-                .to_owned()
+            "sets it aside; the networks of the swarm come back by themselves, and \
+             `docker compose up --force-recreate` makes those of other containers again"
         }
         Damaged::Containerd if is_curable(*damaged, host) => {
-            "run `skep up`, which sets it aside; the engine has its own list of images and containers"
-                .to_owned()
+            "sets it aside; the engine has its own list of images and containers"
         }
         Damaged::Containerd => {
             // Run again, the command must leave the new file alone. The damage of a later boot gets another name.
             let aside = typed_word(&format!("{}.damaged-{:.8}", path.display(), host.facts.system.boot_id));
-            format!(
+            let help = format!(
                 "on {node}, run `mv -n {file} {aside}`, then `skep up`; the volumes stay, but the node has to get all \
                  its images again"
-            )
+            );
+            return Some(Finding::of(node, message, help));
         }
     };
-    Some(Finding::of(
-        node,
-        format!("{unit} does not work on {node}, because {file} is damaged: {line}"),
-        help,
-    ))
+    Some(Finding::fixed_by(node, message, NextCommand::up(effect)))
 }
 
 /// The finding if the engine of a node keeps ports for tasks that are gone.
@@ -134,7 +130,7 @@ pub fn kept_ports(node: &NodeName, host: &Host) -> Option<Finding> {
         "the engine of {node} keeps {} for a task that is gone, so no other task gets it",
         list(ports)
     );
-    (!ports.is_empty()).then(|| Finding::of(node, message, "run `skep up`, which restarts that engine"))
+    (!ports.is_empty()).then(|| Finding::fixed_by(node, message, NextCommand::up("restarts that engine")))
 }
 
 #[cfg(test)]

@@ -6,14 +6,14 @@
 use skep_agent::facts::engine::DATA_PATH_PORT;
 
 use crate::cluster::membership::Membership;
-use crate::cluster::{PORT, View};
+use crate::cluster::{ClusterView, PORT};
 
 /// The port of the gossip among all members.
 pub const GOSSIP: u16 = 7946;
 
 /// The port that overlay networks send their packets to. Without a swarm, this is the port of the swarm that skep would
 /// make.
-pub fn port(view: &View<'_>) -> u16 {
+pub fn port(view: &ClusterView<'_>) -> u16 {
     view.membership().data_path_port()
 }
 

@@ -2,22 +2,22 @@
 
 use skep_inventory::model::NodeName;
 
-use crate::cluster::{Finding, View};
+use crate::cluster::{ClusterView, Finding};
 
 /// By how many bytes a log grows at a time.
 const SEGMENT: u64 = 64 << 20;
 
 /// The problem if a host has no room to become a manager.
-pub(crate) fn too_full_for_new_manager(view: &View<'_>, name: &NodeName) -> Option<Finding> {
+pub(crate) fn too_full_for_new_manager(view: &ClusterView<'_>, name: &NodeName) -> Option<Finding> {
     below(4 * SEGMENT, view, name, "does not become a manager")
 }
 
 /// The problem if the log of a manager cannot grow.
-pub(crate) fn too_full_for_manager(view: &View<'_>, name: &NodeName) -> Option<Finding> {
+pub(crate) fn too_full_for_manager(view: &ClusterView<'_>, name: &NodeName) -> Option<Finding> {
     below(SEGMENT, view, name, "is a manager without room for its log")
 }
 
-fn below(needed: u64, view: &View<'_>, name: &NodeName, result: &str) -> Option<Finding> {
+fn below(needed: u64, view: &ClusterView<'_>, name: &NodeName, result: &str) -> Option<Finding> {
     let files = &view.hosts.get(name)?.facts.swarm_files;
     let free = files.free.filter(|free| *free < needed)?;
     let root = files.data_directory().display();
@@ -34,6 +34,6 @@ fn below(needed: u64, view: &View<'_>, name: &NodeName, result: &str) -> Option<
 
 /// How to remove the unused images of a node. Docker's own commands also remove images that a task or a rollback needs.
 /// None without a swarm, which says what is needed.
-pub fn prune_images(view: &View<'_>, name: &NodeName) -> Option<String> {
+pub fn prune_images(view: &ClusterView<'_>, name: &NodeName) -> Option<String> {
     view.manager().map(|_| format!("`skep image prune --limit {name}` removes unused images"))
 }

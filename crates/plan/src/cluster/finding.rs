@@ -1,5 +1,7 @@
 //! Something to report about nodes. Plans, the status and audits all use this type.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use skep_inventory::model::NodeName;
 
@@ -28,7 +30,60 @@ pub struct Evidence {
     pub text: String,
 }
 
-/// What a rule says about some nodes.
+/// Why something is wrong, for code that has to know. Code never searches the words of a finding.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Cause {
+    /// Only people need to know it.
+    #[default]
+    Other,
+    /// A service waits for a volume or folder.
+    WaitsForData,
+}
+
+/// The subject of a finding that is about one service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AboutService {
+    /// Its name in the swarm.
+    pub name: String,
+    /// The message without that name.
+    pub statement: String,
+}
+
+/// The command of skep that helps.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NextCommand {
+    /// `skep up`.
+    Up {
+        /// What it does about the cause: `writes it again`.
+        effect: String,
+    },
+    /// `skep start`.
+    Start,
+    /// `skep node activate` for this node.
+    Activate(String),
+    /// `skep stack restart` for this service.
+    Restart(String),
+}
+
+impl NextCommand {
+    /// `skep up` with this effect.
+    pub fn up(effect: impl Into<String>) -> Self {
+        Self::Up { effect: effect.into() }
+    }
+}
+
+impl fmt::Display for NextCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Up { effect } => write!(f, "run `skep up`, which {effect}"),
+            Self::Start => write!(f, "run `skep start`"),
+            Self::Activate(node) => write!(f, "run `skep node activate {node}`"),
+            Self::Restart(service) => write!(f, "run `skep stack restart {service}`"),
+        }
+    }
+}
+
+/// What a rule says about some nodes, or about a service. Its JSON has only the words.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Stored", into = "Stored")]
 pub struct Finding {
@@ -44,9 +99,27 @@ pub struct Finding {
     pub evidence: Vec<Evidence>,
     /// What to do: exact lines or commands. Empty if nothing has to be done.
     pub remedy: Vec<String>,
+    /// Why it is so.
+    pub cause: Cause,
+    /// The service that it is about, if its message begins with that.
+    pub service: Option<Box<AboutService>>,
+    /// The command that its remedy names, if one command is all that helps.
+    pub next: Option<Box<NextCommand>>,
 }
 
 impl Finding {
+    /// An error about a service: `web_db: port 80/tcp is used by web_app`.
+    pub fn of_service(name: &str, statement: impl Into<String>, help: impl Into<String>) -> Self {
+        let about = AboutService { name: name.to_owned(), statement: statement.into() };
+        let message = format!("{name}: {}", about.statement);
+        Self { service: Some(Box::new(about)), ..Self::new(&[], message, help) }
+    }
+
+    /// An error about one node, which a command fixes.
+    pub fn fixed_by(node: &NodeName, message: impl Into<String>, next: NextCommand) -> Self {
+        Self::error(message).about([node.clone()]).then_run(next)
+    }
+
     /// An error about these nodes, or about the whole swarm.
     pub fn new(nodes: &[NodeName], message: impl Into<String>, help: impl Into<String>) -> Self {
         Self::error(message).remedy(help).about(nodes.to_vec())
@@ -64,8 +137,17 @@ impl Finding {
 
     /// A finding without nodes, evidence and remedies.
     pub fn rated(severity: Severity, message: impl Into<String>) -> Self {
-        let (check, nodes, evidence, remedy) = Default::default();
-        Self { check, nodes, severity, message: message.into(), evidence, remedy }
+        Self {
+            check: String::new(),
+            nodes: Vec::new(),
+            severity,
+            message: message.into(),
+            evidence: Vec::new(),
+            remedy: Vec::new(),
+            cause: Cause::Other,
+            service: None,
+            next: None,
+        }
     }
 
     /// The check found no problem.
@@ -105,6 +187,19 @@ impl Finding {
     pub fn remedy(mut self, remedy: impl Into<String>) -> Self {
         self.remedy.push(remedy.into());
         self
+    }
+
+    /// Adds the command that helps.
+    #[must_use]
+    pub fn then_run(self, next: NextCommand) -> Self {
+        let remedy = next.to_string();
+        Self { next: Some(Box::new(next)), ..self.remedy(remedy) }
+    }
+
+    /// Sets its cause.
+    #[must_use]
+    pub fn caused_by(self, cause: Cause) -> Self {
+        Self { cause, ..self }
     }
 
     /// Sets its nodes.
@@ -156,10 +251,11 @@ enum Stored {
 impl From<Finding> for Stored {
     fn from(finding: Finding) -> Self {
         let help = finding.help();
-        let Finding { check, nodes, severity, message, evidence, remedy } = finding;
-        match check.is_empty() {
-            true => Self::Plain { nodes, message, help },
-            false => Self::Checked { check, nodes, severity, message, evidence, remedy },
+        let Finding { check, nodes, severity, message, evidence, remedy, .. } = finding;
+        if check.is_empty() {
+            Self::Plain { nodes, message, help }
+        } else {
+            Self::Checked { check, nodes, severity, message, evidence, remedy }
         }
     }
 }
@@ -169,7 +265,7 @@ impl From<Stored> for Finding {
         match stored {
             Stored::Plain { nodes, message, help } => Self::new(&nodes, message, help),
             Stored::Checked { check, nodes, severity, message, evidence, remedy } => {
-                Self { check, nodes, severity, message, evidence, remedy }
+                Self { check, nodes, evidence, remedy, ..Self::rated(severity, message) }
             }
         }
     }

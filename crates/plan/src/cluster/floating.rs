@@ -7,21 +7,21 @@ use skep_base::words::list;
 use skep_inventory::floating::Floating;
 use skep_inventory::model::NodeName;
 
-use super::{Finding, View};
+use super::{ClusterView, Finding};
 
 /// Each address with the port of its service. `skep serve` has no inventory, so the nodes' own lists count too.
-pub fn sockets(view: &View<'_>) -> BTreeSet<SocketAddrV4> {
+pub fn sockets(view: &ClusterView<'_>) -> BTreeSet<SocketAddrV4> {
     let wanted: BTreeSet<_> = view.inventory.floating().iter().map(Floating::socket).collect();
     let offered = view.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
     if wanted.is_empty() { offered.copied().collect() } else { wanted }
 }
 
 /// The holders of each address among the nodes that answer.
-pub fn holders(view: &View<'_>) -> BTreeMap<Ipv4Addr, Vec<NodeName>> {
+pub fn holders(view: &ClusterView<'_>) -> BTreeMap<Ipv4Addr, Vec<NodeName>> {
     sockets(view).iter().map(|socket| (*socket.ip(), holders_of(view, *socket.ip()))).collect()
 }
 
-fn holders_of(view: &View<'_>, address: Ipv4Addr) -> Vec<NodeName> {
+fn holders_of(view: &ClusterView<'_>, address: Ipv4Addr) -> Vec<NodeName> {
     let holders =
         view.hosts.iter().filter(|(_, host)| host.facts.surroundings.floating.held.contains(&address));
     holders.map(|(name, _)| name.clone()).collect()
@@ -32,12 +32,12 @@ pub(crate) const REFUSED_HELP: &str = "the interface must exist, and only root m
                                        (`namei -l $(which bash)`); then run `skep up`";
 
 /// The nodes whose keepalived does not start, and the addresses that have no holder, or several.
-pub fn findings(view: &View<'_>) -> Vec<Finding> {
+pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
     findings_with(view, &|_| false)
 }
 
 /// `awaits_deployment` says whether no service publishes a port, while a stack of the inventory is missing in the swarm.
-pub fn findings_with(view: &View<'_>, awaits_deployment: &dyn Fn(u16) -> bool) -> Vec<Finding> {
+pub fn findings_with(view: &ClusterView<'_>, awaits_deployment: &dyn Fn(u16) -> bool) -> Vec<Finding> {
     let refusals = view.hosts.iter().filter_map(|(node, host)| {
         let cause = host.facts.surroundings.floating.refusal.as_ref()?;
         let message = format!(
@@ -51,7 +51,7 @@ pub fn findings_with(view: &View<'_>, awaits_deployment: &dyn Fn(u16) -> bool) -
 }
 
 fn finding(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     socket: SocketAddrV4,
     awaits_deployment: &dyn Fn(u16) -> bool,
 ) -> Option<Finding> {
@@ -101,7 +101,7 @@ fn finding(
 }
 
 /// Whether none of its nodes runs tasks.
-fn is_drained(view: &View<'_>, floating: &Floating) -> bool {
+fn is_drained(view: &ClusterView<'_>, floating: &Floating) -> bool {
     let runs_tasks = |name: &NodeName| {
         view.membership().named(name).is_some_and(|it| it.availability != "drain" && it.state != "down")
     };

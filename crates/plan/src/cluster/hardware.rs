@@ -10,11 +10,11 @@ use skep_base::words::typed_word;
 use skep_inventory::model::NodeName;
 use skep_inventory::sharing::served;
 
-use super::{Finding, Host, View};
+use super::{ClusterView, Finding, Host};
 
 /// The disks of a node that it needs: those of the inventory, of its engine, of its shares, and of the `bound` folders.
 pub fn needed_disks<'h>(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     node: &NodeName,
     host: &'h Host,
     bound: &[PathBuf],
@@ -58,7 +58,7 @@ pub fn of_disk(node: &NodeName, disk: &DataDisk) -> Option<Finding> {
 }
 
 /// The listed devices that are not connected, or that a container has lost.
-pub fn of_devices<'v>(view: &'v View<'_>) -> impl Iterator<Item = Finding> + 'v {
+pub fn of_devices<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = Finding> + 'v {
     view.hosts.iter().flat_map(|(node, host)| {
         let hardware = &host.facts.surroundings.hardware;
         // The node learns of a new device only by a run.

@@ -10,7 +10,7 @@ use skep_inventory::model::{Inventory, Node, NodeName, Role};
 use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, role};
 use crate::cluster::quorum::{Managers, quorum, tolerance};
 use crate::cluster::remedy::{other_name, remedy_like};
-use crate::cluster::{Finding, View, disk};
+use crate::cluster::{ClusterView, Finding, disk};
 
 /// The health of the swarm.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,7 +112,7 @@ impl Health {
     }
 
     /// The swarm's health, as seen by the hosts that answered.
-    pub fn of(view: &View<'_>) -> Self {
+    pub fn of(view: &ClusterView<'_>) -> Self {
         let (inventory, membership) = (view.inventory, view.membership());
         let managers = Managers::on_record(membership.records().as_slice());
         let place = |name: Option<&NodeName>| {
@@ -145,12 +145,12 @@ impl Health {
     }
 
     /// What differs from the inventory. Empty if all is well.
-    pub fn findings(&self, view: &View<'_>) -> Vec<Finding> {
+    pub fn findings(&self, view: &ClusterView<'_>) -> Vec<Finding> {
         self.differences(view).into_iter().map(|(_, finding)| finding).collect()
     }
 
     /// The same, each with its kind.
-    pub fn differences(&self, view: &View<'_>) -> Vec<(FindingKind, Finding)> {
+    pub fn differences(&self, view: &ClusterView<'_>) -> Vec<(FindingKind, Finding)> {
         let (inventory, membership) = (view.inventory, view.membership());
         let Some(roster) = &membership.ours else {
             let lost = membership.lost_state(view).or_else(|| membership.unused_backup(view));

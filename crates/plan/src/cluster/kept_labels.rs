@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skep_agent::backup::folders::labelled_volume;
 use skep_inventory::model::NodeName;
 
-use super::View;
+use super::ClusterView;
 use super::membership::Membership;
 
 /// This and the name of a node are a label of the swarm. Its value is a JSON object.
@@ -25,7 +25,7 @@ pub fn all(membership: &Membership) -> BTreeMap<NodeName, Labels> {
 }
 
 /// The volumes among them, each with its node.
-pub fn volumes(view: &View<'_>) -> BTreeMap<String, NodeName> {
+pub fn volumes(view: &ClusterView<'_>) -> BTreeMap<String, NodeName> {
     let own = |(node, labels): (NodeName, Labels)| {
         labels.into_keys().filter_map(move |key| Some((labelled_volume(&key)?, node.clone())))
     };

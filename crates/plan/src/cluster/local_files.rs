@@ -1,55 +1,73 @@
 //! Finds the files that a service has on its node. They stay behind when a task moves to another node.
 
-use serde_json::Value;
 use skep_agent::backup::folders::folder_name;
-use skep_docker::{Mount, Node, Spec};
+use skep_docker::{Member, Mount, MountKind, Spec};
 
-use super::placement::eligible;
+use super::placement::may_run_on;
 pub use skep_agent::backup::folders::is_of_the_host;
 
 /// The nodes between which the tasks of a service may move. Empty if they cannot move: there is one node at most, or
 /// each node has its own task. Drained nodes do not count.
-pub fn moves_between<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
-    if !Spec(spec).is_replicated() {
+pub fn moves_between<'n>(spec: &Spec, nodes: &'n [Member]) -> Vec<&'n Member> {
+    if !spec.is_replicated() {
         return Vec::new();
     }
     let between = may_run_on(spec, nodes);
     if between.len() < 2 { Vec::new() } else { between }
 }
 
-/// The nodes that the constraints of a service allow, without the drained ones.
-pub fn may_run_on<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
-    eligible(spec, nodes).into_iter().filter(|node| !Node(node).is_drained()).collect()
-}
-
 /// The volumes of a service whose files are on the node itself. Anonymous volumes are left out.
-pub fn local_volumes(spec: &Value) -> impl Iterator<Item = &str> {
-    Spec(spec).mounts().filter_map(Mount::local_volume)
+pub fn local_volumes(spec: &Spec) -> impl Iterator<Item = &str> {
+    spec.mounts().filter_map(Mount::local_volume)
 }
 
 /// Those of them that it may write to.
-pub fn written_volumes(spec: &Value) -> impl Iterator<Item = &str> {
-    Spec(spec).mounts().filter(|mount| mount.is_writable()).filter_map(Mount::local_volume)
+pub fn written_volumes(spec: &Spec) -> impl Iterator<Item = &str> {
+    spec.mounts().filter(|mount| mount.is_writable()).filter_map(Mount::local_volume)
 }
 
 /// The paths of the node that a service may write to. Includes volumes that only bind such a path.
-pub fn written_paths(spec: &Value) -> impl Iterator<Item = &str> {
-    Spec(spec).mounts().filter(|mount| mount.is_writable()).filter_map(Mount::path_of_node)
+pub fn written_paths(spec: &Spec) -> impl Iterator<Item = &str> {
+    spec.mounts().filter(|mount| mount.is_writable()).filter_map(Mount::path_of_node)
 }
 
 /// Those of them that may have data, by their names among the volumes.
-pub fn written_folders(spec: &Value) -> impl Iterator<Item = String> {
+pub fn written_folders(spec: &Spec) -> impl Iterator<Item = String> {
     written_paths(spec).filter_map(folder_name)
 }
 
-/// The volumes and folders that a service can be tied to.
-pub fn data_of(spec: &Value) -> impl Iterator<Item = String> {
-    let folders = Spec(spec).mounts().filter_map(Mount::path_of_node).filter_map(folder_name);
+/// The volumes and folders on its node that a service writes to. This is the answer to "does it have local data?".
+/// `Layout::local_data` leaves out those that the inventory declares as shared or as caches.
+pub fn written_data(spec: &Spec) -> impl Iterator<Item = String> {
+    written_volumes(spec).map(str::to_owned).chain(written_folders(spec))
+}
+
+/// The same, with the volumes that it only reads. Nothing but its node has their files.
+pub fn own_data(spec: &Spec) -> impl Iterator<Item = String> {
+    local_volumes(spec).map(str::to_owned).chain(written_folders(spec))
+}
+
+/// Whether it has such data, or mounts something of which skep cannot know that: an anonymous volume, the volume of a
+/// plugin, or a writable path of the system. A move that nobody needs leaves such a service alone.
+pub fn may_have_local_data(spec: &Spec) -> bool {
+    spec.mounts().any(|mount| match mount.kind() {
+        MountKind::Tmpfs => false,
+        MountKind::Bind => mount.is_writable(),
+        MountKind::Volume | MountKind::Other => {
+            !matches!(mount.options().file_system(), Some("nfs" | "nfs4" | "cifs" | "tmpfs"))
+        }
+    })
+}
+
+/// The volumes and folders that a service can be pinned to: all that it mounts, also those that it only reads.
+pub fn data_of(spec: &Spec) -> impl Iterator<Item = String> {
+    let folders = spec.mounts().filter_map(Mount::path_of_node).filter_map(folder_name);
     local_volumes(spec).map(str::to_owned).chain(folders)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
     use serde_json::json;
 
     use super::*;
@@ -72,16 +90,16 @@ mod tests {
             {"Type": "bind", "Source": "/srv/site", "ReadOnly": true},
             {"Type": "tmpfs", "Target": "/tmp"},
         ]}}});
-        assert_eq!(local_volumes(&spec).collect::<Vec<_>>(), ["plain", "named"]);
-        assert_eq!(written_paths(&spec).collect::<Vec<_>>(), ["/srv/bound", "/srv/data"]);
+        assert_eq!(local_volumes(Spec::of(&spec)).collect::<Vec<_>>(), ["plain", "named"]);
+        assert_eq!(written_paths(Spec::of(&spec)).collect::<Vec<_>>(), ["/srv/bound", "/srv/data"]);
     }
 
     #[test]
     fn tasks_move_only_if_another_node_takes_them() {
         let node = |name: &str, availability: &str| json!({"ID": name, "Spec": {"Availability": availability, "Role": "worker"}});
         let spec = |mode: &str, id: &str| json!({"Mode": {mode: {}}, "TaskTemplate": {"Placement": {"Constraints": [format!("node.id != {id}")]}}});
-        let nodes = [node("a", "active"), node("b", "active"), node("c", "drain")];
-        let number = |mode, id| moves_between(&spec(mode, id), &nodes).len();
+        let nodes = [node("a", "active"), node("b", "active"), node("c", "drain")].map(Member::from);
+        let number = |mode, id| moves_between(&spec(mode, id).into(), &nodes).len();
         assert_eq!((number("Replicated", "x"), number("Replicated", "a"), number("Global", "x")), (2, 0, 0));
     }
 }

@@ -5,11 +5,11 @@ use skep_inventory::model::NodeName;
 
 use crate::cluster::membership::{Membership, NodeStanding};
 use crate::cluster::on_disk::ip;
-use crate::cluster::{Finding, View, join};
+use crate::cluster::{ClusterView, Finding, join};
 
 impl Membership {
     /// The problem if workers wait for managers that are all in no swarm.
-    pub fn lost_state(&self, view: &View<'_>) -> Option<Finding> {
+    pub fn lost_state(&self, view: &ClusterView<'_>) -> Option<Finding> {
         let is_outside = |name: &NodeName| *self.standing(name) == NodeStanding::Outside;
         let has_forgotten = |manager: &String| {
             self.addresses
@@ -50,7 +50,7 @@ impl Membership {
     }
 
     /// The warning if no host is in a swarm, although this computer has a backup of one.
-    pub(crate) fn unused_backup(&self, view: &View<'_>) -> Option<Finding> {
+    pub(crate) fn unused_backup(&self, view: &ClusterView<'_>) -> Option<Finding> {
         view.history.backup.as_ref()?;
         self.standings.values().all(|standing| *standing == NodeStanding::Outside).then(|| {
             let message =
@@ -60,7 +60,7 @@ impl Membership {
     }
 }
 
-pub(crate) fn restore(view: &View<'_>) -> String {
+pub(crate) fn restore(view: &ClusterView<'_>) -> String {
     match &view.history.backup {
         None => "restore a backup with `skep swarm restore FILE`; this computer knows none".to_owned(),
         Some((made, path)) => format!(

@@ -21,7 +21,7 @@ use standing::{
 use super::quorum::Managers;
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::{
-    AVAILABILITY_LABEL, Finding, Host, Obstacles, SWARM_LABEL, View, labelled_name, leaderless,
+    AVAILABILITY_LABEL, ClusterView, Finding, Host, Obstacles, SWARM_LABEL, labelled_name, leaderless,
 };
 
 /// Which swarm is ours, and how each node of the inventory relates to it.
@@ -167,12 +167,12 @@ pub enum Unknown {
 }
 
 /// The ID of our swarm. None if none of its managers answers for it. skep changes no other swarm.
-pub fn ours(view: &View<'_>) -> Option<String> {
+pub fn ours(view: &ClusterView<'_>) -> Option<String> {
     view.membership().ours.as_ref().map(|roster| roster.cluster.id.clone())
 }
 
 /// The nodes of the inventory that are managers of our swarm.
-pub fn managers(view: &View<'_>) -> BTreeSet<NodeName> {
+pub fn managers(view: &ClusterView<'_>) -> BTreeSet<NodeName> {
     let standings = view.membership().standings.iter();
     let managers = standings
         .filter(|(_, standing)| matches!(standing, NodeStanding::Member { role: Role::Manager, .. }));
@@ -182,7 +182,7 @@ pub fn managers(view: &View<'_>) -> BTreeSet<NodeName> {
 impl Membership {
     /// Derives the membership from the facts of the hosts that answered. The swarm that the user wants to take over
     /// counts as ours, although it has no label yet.
-    pub(super) fn of(view: &View<'_>) -> Self {
+    pub(super) fn of(view: &ClusterView<'_>) -> Self {
         let inventory = view.inventory;
         let managed = managed(view);
         let is_ours = |cluster: &Cluster| {
@@ -367,7 +367,7 @@ impl Membership {
 
 /// Why a member does not work, although its engine and the managers' records agree.
 fn why_broken(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     host: &Host,
     roster: &OurSwarm,
     role: Role,

@@ -6,7 +6,7 @@ use skep_base::subnets::is_public;
 use skep_inventory::model::Node;
 
 use crate::cluster::on_disk::{OnDisk, address, ip};
-use crate::cluster::{Finding, Host, advertise};
+use crate::cluster::{Finding, Host, NextCommand, advertise};
 
 /// The address that the swarm knows of a member, and the one that it should know.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,13 +39,14 @@ impl NewAddress {
 
     /// The finding for this node.
     pub fn finding(&self, Node { name, .. }: &Node) -> Finding {
-        const HEAL: &str =
-            "run `skep up`, which gives the swarm the new addresses and keeps all that it holds";
-        let (now, help) = match &self.new {
-            Ok(new) => (format!("the address {new}"), HEAL.to_owned()),
-            Err(first) => ("a new address".to_owned(), format!("{first}; then run `skep up`")),
-        };
-        Finding::of(name, format!("{name} has {now}, but the swarm knows it as {}", self.old), help)
+        let message = |now: &str| format!("{name} has {now}, but the swarm knows it as {}", self.old);
+        match &self.new {
+            Ok(new) => {
+                let next = NextCommand::up("gives the swarm the new addresses and keeps all that it holds");
+                Finding::fixed_by(name, message(&format!("the address {new}")), next)
+            }
+            Err(first) => Finding::of(name, message("a new address"), format!("{first}; then run `skep up`")),
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use skep_agent::resource::{Key, Observed, wizard};
 use skep_inventory::model::{Node, NodeName};
 
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 
 /// The line that lets `skep up` do the first login to an Armbian board.
 pub const FIRST_LOGIN: &str = "first_login: {}";
@@ -38,33 +38,33 @@ pub struct OpenHost<'a> {
 }
 
 /// The open hosts that the plan does not close, among those that may be changed.
-pub fn left_open<'a>(view: &View<'a>) -> Vec<OpenHost<'a>> {
+pub fn left_open<'a>(view: &ClusterView<'a>) -> Vec<OpenHost<'a>> {
     // With `first_login`, the plan has the steps that close the consoles and remove the marker.
     let stays_open = |open: &OpenHost<'_>| open.node.first_login.is_none() || open.has_known_password();
     now(view).into_iter().filter(stays_open).collect()
 }
 
 /// The hosts that are open now, among those that may be changed.
-pub fn now<'a>(view: &View<'a>) -> Vec<OpenHost<'a>> {
+pub fn now<'a>(view: &ClusterView<'a>) -> Vec<OpenHost<'a>> {
     let chosen = view.seen().filter(|(node, _)| view.choices.includes(&node.name));
     chosen.filter_map(|(node, host)| OpenHost::of(view, node, host)).collect()
 }
 
 /// An error for each of [`left_open`].
-pub fn findings(view: &View<'_>) -> Vec<Finding> {
+pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
     left_open(view).iter().map(|open| open.finding(view)).collect()
 }
 
 /// Whether a node with `first_login` was opened by Armbian's password. Then it has no key of the user yet, and only the
 /// whole first login may replace that password.
-pub fn needs_keys(view: &View<'_>, node: &NodeName) -> bool {
+pub fn needs_keys(view: &ClusterView<'_>, node: &NodeName) -> bool {
     let first = view.inventory.node(node).and_then(|node| node.first_login.as_ref());
     first.is_some_and(|first| first.user == "root")
         && view.password_logins.get(node) == Some(&PasswordLogin::Armbian)
 }
 
 impl<'a> OpenHost<'a> {
-    fn of(view: &View<'_>, node: &'a Node, host: &Host) -> Option<Self> {
+    fn of(view: &ClusterView<'_>, node: &'a Node, host: &Host) -> Option<Self> {
         let wizard: Option<&wizard::Observed> = match host.observed.get(&Key::Wizard(())) {
             Some(Ok(Observed::Wizard(wizard))) => Some(wizard),
             _ => None,
@@ -116,7 +116,7 @@ impl<'a> OpenHost<'a> {
     }
 
     /// Says why the host is open, and what closes it.
-    pub fn finding(&self, view: &View<'_>) -> Finding {
+    pub fn finding(&self, view: &ClusterView<'_>) -> Finding {
         let (name, file) = (&self.node.name, view.inventory.path.display());
         let help = if self.is_fresh() || needs_keys(view, name) {
             let add = format!("add `{}` to {name} in {file} and ", self.line());

@@ -1,10 +1,9 @@
-//! Finds the nodes that can run a service, by its constraints and the platforms of its image.
+//! Which members may run a service. The three answers get narrower: [`eligible`], [`may_run_on`], [`may_start_on`].
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use serde_json::Value;
-use skep_docker::{Node, Spec};
+use skep_docker::{Member, Spec};
 
 /// The attributes of a node that constraints can test, apart from labels.
 pub const ATTRIBUTES: [&str; 6] =
@@ -61,7 +60,7 @@ impl Constraint {
     }
 
     /// Whether the scheduler would accept this node.
-    pub fn is_met(&self, node: &Value) -> bool {
+    pub fn is_met(&self, node: &Member) -> bool {
         let actual = value_of(node, &self.attribute).unwrap_or_default();
         if self.attribute == "node.ip" {
             let network =
@@ -75,12 +74,11 @@ impl Constraint {
 }
 
 /// The value of a node for the left side of a constraint. None if the attribute or label does not exist.
-pub fn value_of(node: &Value, attribute: &str) -> Option<String> {
-    let node = Node(node);
+pub fn value_of(node: &Member, attribute: &str) -> Option<String> {
     let value = match attribute {
         "node.id" => node.id(),
         "node.hostname" => node.hostname(),
-        "node.role" => node.role(),
+        "node.role" => node.role().as_str(),
         "node.ip" => node.address(),
         "node.platform.arch" => node.platform().architecture(),
         "node.platform.os" => node.platform().os(),
@@ -92,17 +90,26 @@ pub fn value_of(node: &Value, attribute: &str) -> Option<String> {
     Some(value.to_owned())
 }
 
-/// The nodes that meet the constraints of a specification and have a platform of its image.
-pub fn eligible<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
-    let constraints: Vec<_> = Spec(spec).constraints().filter_map(Constraint::read).collect();
-    let fits = |node: &&Value| {
-        constraints.iter().all(|constraint| constraint.is_met(node))
-            && Spec(spec).runs_on(Node(node).platform())
+/// The members that meet the constraints of a specification and have a platform of its image, in any state.
+pub fn eligible<'m>(spec: &Spec, members: &'m [Member]) -> Vec<&'m Member> {
+    let constraints: Vec<_> = spec.constraints().filter_map(Constraint::read).collect();
+    let fits = |member: &&Member| {
+        constraints.iter().all(|constraint| constraint.is_met(member)) && spec.runs_on(member.platform())
     };
-    nodes.iter().filter(fits).collect()
+    members.iter().filter(fits).collect()
+}
+
+/// Those of them on which a task may stay: they are not drained.
+pub fn may_run_on<'m>(spec: &Spec, members: &'m [Member]) -> Vec<&'m Member> {
+    eligible(spec, members).into_iter().filter(|member| !member.is_drained()).collect()
+}
+
+/// Those of them that can get a new task now: they are active, and not down.
+pub fn may_start_on<'m>(spec: &Spec, members: &'m [Member]) -> Vec<&'m Member> {
+    eligible(spec, members).into_iter().filter(|member| member.takes_tasks()).collect()
 }
 
 /// The placement constraints of a specification, as they are written.
-pub fn constraints(spec: &Value) -> Vec<String> {
-    Spec(spec).constraints().map(str::to_owned).collect()
+pub fn constraints(spec: &Spec) -> Vec<String> {
+    spec.constraints().map(str::to_owned).collect()
 }

@@ -7,7 +7,7 @@ use skep_base::words::list;
 use skep_inventory::model::{Node, NodeName};
 
 use crate::cluster::open_hosts::{self, FIRST_LOGIN};
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 
 /// An ID or a name that must be unique for each node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl Identity {
     }
 
     /// The groups of nodes that share a value.
-    pub fn twins(self, view: &View<'_>) -> Vec<Duplicates> {
+    pub fn twins(self, view: &ClusterView<'_>) -> Vec<Duplicates> {
         let mut groups: BTreeMap<String, Vec<NodeName>> = BTreeMap::new();
         for (node, host) in view.hosts {
             if let Some(value) = self.of(host).filter(|value| !value.is_empty()) {
@@ -132,7 +132,7 @@ impl Identity {
 
     /// The nodes that will still share a value after this run. Boards of one model start with the same host name, but
     /// some get their own name at the first login.
-    pub(crate) fn lasting(self, view: &View<'_>) -> Vec<Duplicates> {
+    pub(crate) fn lasting(self, view: &ClusterView<'_>) -> Vec<Duplicates> {
         let mut twins = self.twins(view);
         if self == Self::Hostname {
             let stays = |node: &NodeName| !view.inventory.node(node).is_some_and(is_named);
@@ -143,7 +143,7 @@ impl Identity {
     }
 
     /// A finding for each value that nodes will still share.
-    pub fn findings(self, view: &View<'_>) -> impl Iterator<Item = Finding> {
+    pub fn findings(self, view: &ClusterView<'_>) -> impl Iterator<Item = Finding> {
         let fresh =
             open_hosts::left_open(view).into_iter().filter(|open| open.is_fresh() && !open.keeps_name);
         let fresh: Vec<NodeName> = fresh.map(|open| open.node.name.clone()).collect();

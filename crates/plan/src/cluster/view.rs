@@ -15,7 +15,7 @@ use crate::cluster::revisions::FileState;
 
 /// Everything a plan is made from: the inventory, the state of the hosts, and what the user allowed for this run.
 #[derive(Debug, Clone)]
-pub struct View<'a> {
+pub struct ClusterView<'a> {
     /// What the user wants.
     pub inventory: &'a Inventory,
     /// The state of each node that answered.
@@ -36,11 +36,11 @@ pub struct View<'a> {
     pub obstacles: &'a Obstacles,
     /// The nodes that a password has opened, and not a key.
     pub password_logins: &'a BTreeMap<NodeName, PasswordLogin>,
-    /// Empty at first; see [`View::membership`].
+    /// Empty at first; see [`ClusterView::membership`].
     pub membership: OnceLock<Membership>,
 }
 
-impl<'a> View<'a> {
+impl<'a> ClusterView<'a> {
     /// Which swarm is ours, and how each node relates to it. It is computed once.
     pub fn membership(&self) -> &Membership {
         self.membership.get_or_init(|| Membership::of(self))

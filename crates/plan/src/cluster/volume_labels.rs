@@ -8,7 +8,7 @@ use std::fmt;
 use skep_agent::backup::folders::labelled_volume;
 use skep_base::words::typed_word;
 
-use super::{Finding, View, labelled_name};
+use super::{ClusterView, Finding, labelled_name};
 
 pub use skep_agent::backup::folders::VOLUME_LABEL;
 
@@ -65,16 +65,16 @@ impl fmt::Display for Place {
 }
 
 /// The labels of all members: the node's name in the inventory, the volume, and what the label says.
-pub fn places<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
+pub fn places<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
     labels(view).filter_map(|(node, key, place)| Some((node, key.strip_prefix(VOLUME_LABEL)?, place)))
 }
 
 /// The same, also for folders.
-pub fn all_places<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, String, Place)> {
+pub fn all_places<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = (&'v str, String, Place)> {
     labels(view).filter_map(|(node, key, place)| Some((node, labelled_volume(key)?, place)))
 }
 
-fn labels<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
+fn labels<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
     view.membership().records().flat_map(|record| {
         let node = labelled_name(record).unwrap_or(&record.hostname);
         record.labels.iter().filter_map(move |(key, value)| Some((&**node, &**key, Place::read(value)?)))
@@ -82,7 +82,7 @@ fn labels<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, &'v str, Pla
 }
 
 /// Moves and restores that were interrupted.
-pub fn unfinished(view: &View<'_>) -> Vec<Finding> {
+pub fn unfinished(view: &ClusterView<'_>) -> Vec<Finding> {
     let finding = |(node, volume, place): (&str, String, Place)| {
         let help = format!("run `{}` again", place.unfinished(&volume)?);
         let work = if place == Place::Restoring { "restore" } else { "move" };

@@ -20,7 +20,7 @@ use super::draft::Draft;
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::membership::{CutOff, NodeStanding};
 use crate::cluster::volume_labels::{Place, all_places};
-use crate::cluster::{Finding, View, volume_backups};
+use crate::cluster::{ClusterView, Finding, volume_backups};
 
 /// The packages that nodes need.
 pub(super) fn packages(inventory: &Inventory) -> BTreeSet<&'static str> {
@@ -34,7 +34,7 @@ pub(super) fn packages(inventory: &Inventory) -> BTreeSet<&'static str> {
 }
 
 /// Adds the steps of all hosts.
-pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
     let losers = nodes_without_repository(view);
     if !losers.is_empty() && view.inventory.backup.is_some() {
         let message = format!(
@@ -63,7 +63,7 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
 }
 
 /// The chosen nodes whose last job has found no repository. The other nodes may not have noticed the same loss yet.
-fn nodes_without_repository<'v>(view: &View<'v>) -> Vec<&'v NodeName> {
+fn nodes_without_repository<'v>(view: &ClusterView<'v>) -> Vec<&'v NodeName> {
     // The facts have a lost state without a repository if the node's own file is missing.
     let is_gone = |state: &State| state.is_lost && !state.repository.is_empty();
     let chosen = view.hosts.iter().filter(|(node, _)| view.choices.includes(node));
@@ -74,7 +74,7 @@ fn nodes_without_repository<'v>(view: &View<'v>) -> Vec<&'v NodeName> {
 
 /// Takes the backups, with their password, from hosts that leave the inventory. For one that is off, another node closes its
 /// repository.
-pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
+pub fn removal(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
     let writer = view.hosts.iter().filter(|(node, _)| !nodes.contains(node));
     let writer = writer
         .filter_map(|(node, host)| Some((host.facts.backup.as_ref()?.state.failure.is_some(), node)))
@@ -124,7 +124,7 @@ fn install(
 
 /// A machine gets the volumes before it joins the swarm, so that no service starts without them.
 fn restore(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     node: &NodeName,
     has: Option<&Installed>,
     draft: &mut Draft,
@@ -151,7 +151,7 @@ fn restore(
 }
 
 /// Whether a host is in no swarm, or in one that has removed it.
-fn is_newcomer(view: &View<'_>, node: &NodeName) -> bool {
+fn is_newcomer(view: &ClusterView<'_>, node: &NodeName) -> bool {
     let standing = view.membership().standing(node);
     view.hosts[node].facts.swarm_files.certificate.is_empty()
         || matches!(standing, NodeStanding::CutOff { why: CutOff::Removed, .. })

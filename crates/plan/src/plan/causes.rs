@@ -8,10 +8,10 @@ use super::draft::Draft;
 use super::swarm::SwarmAction;
 use super::{Action, PhaseName, Repair, Step};
 use crate::cluster::causes::{is_curable, kept_ports};
-use crate::cluster::{Finding, Severity, View};
+use crate::cluster::{ClusterView, Finding, NextCommand, Severity};
 
 /// Restarts the engines that keep ports for tasks that are gone.
-pub(super) fn free_ports(view: &View<'_>, draft: &mut Draft) {
+pub(super) fn free_ports(view: &ClusterView<'_>, draft: &mut Draft) {
     for finding in view.hosts.iter().filter_map(|(node, host)| kept_ports(node, host)) {
         let node = &finding.nodes[0];
         if !draft
@@ -29,7 +29,7 @@ pub(super) fn free_ports(view: &View<'_>, draft: &mut Draft) {
 }
 
 /// A cause is a warning if the plan cures it, and a problem otherwise. It replaces the problems that follow from it.
-pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
     // These come before any step that would start the engine, or wait until it is back in the swarm.
     let is_urgent = |step: &Step| {
         matches!(step.action, Action::Swarm(SwarmAction::Readdress { .. })) && {
@@ -55,13 +55,14 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
             draft.plan.warnings.insert(0, cause.clone().counted_as(Severity::Warning));
             continue;
         }
-        let follows = |problem: &Finding| problem.nodes.contains(node) && problem.help() == cause.help();
+        let follows = |problem: &Finding| problem.nodes.contains(node) && problem.remedy == cause.remedy;
         draft.plan.problems.retain(|problem| !follows(problem));
         if is_cured {
-            let note = if failure.is_some() || view.membership().is_stranded(&view.hosts[node]) {
-                cause.help().replace("run `skep up`, which", "this plan")
-            } else {
-                KEPT.to_owned()
+            let has_moved = failure.is_none() && !view.membership().is_stranded(&view.hosts[node]);
+            let note = match cause.next.as_deref() {
+                _ if has_moved => KEPT.to_owned(),
+                Some(NextCommand::Up { effect }) => format!("this plan {effect}"),
+                _ => cause.help(),
             };
             draft.plan.warnings.insert(0, Finding::warning_of(node, &cause.message, note));
         } else {

@@ -18,7 +18,7 @@ use skep_inventory::model::{Node, NodeName};
 use super::draft::{Draft, keep_to_limit};
 use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::twins::{Duplicates, HOST_KEYS, Identity};
-use crate::cluster::{Choices, Finding, Host, NODE_LABEL, View, labelled_name};
+use crate::cluster::{Choices, ClusterView, Finding, Host, NODE_LABEL, labelled_name};
 use crate::plan::{Action, PhaseName, Plan, Step, validate};
 
 /// Gives a host an identity of its own, or lets its engine start again. A repair that was interrupted can be done again.
@@ -108,7 +108,7 @@ pub(super) fn awaits_reboot(host: &Host) -> bool {
 
 /// Warns of hosts that may already have new host keys while their old keys are still trusted. A comparison of keys no
 /// longer finds these hosts.
-pub(super) fn cut_short(view: &View<'_>) -> Vec<Finding> {
+pub(super) fn cut_short(view: &ClusterView<'_>) -> Vec<Finding> {
     let finding = |name: &NodeName| {
         let message = format!(
             "{name} was getting new SSH host keys when the run was interrupted: its old keys are still trusted"
@@ -121,7 +121,7 @@ pub(super) fn cut_short(view: &View<'_>) -> Vec<Finding> {
 
 /// The repairs, which are done before everything else. Empty if there are no clones, or if the user did not ask for
 /// repairs.
-pub fn repairs(view: &View<'_>) -> Plan {
+pub fn repairs(view: &ClusterView<'_>) -> Plan {
     let (steps, mut draft) = (read(view).steps, Draft::default());
     if !steps.is_empty() {
         draft.plan.refusals = validate::refusals(view);
@@ -144,7 +144,7 @@ fn more_later(steps: &[(PhaseName, Step)]) -> Finding {
 }
 
 /// Plans the repairs. Plans none if the user did not ask for them.
-pub(super) fn read(view: &View<'_>) -> Repairs {
+pub(super) fn read(view: &ClusterView<'_>) -> Repairs {
     let mut repairs = Repairs::default();
     if !view.choices.repair_clones {
         return repairs;
@@ -182,7 +182,7 @@ pub(super) fn read(view: &View<'_>) -> Repairs {
 }
 
 /// The hosts that have copied the swarm membership of another host, each with that membership.
-fn copies(view: &View<'_>, repairs: &mut Repairs) -> BTreeMap<NodeName, CopiedMembership> {
+fn copies(view: &ClusterView<'_>, repairs: &mut Repairs) -> BTreeMap<NodeName, CopiedMembership> {
     let mut copies = BTreeMap::new();
     for twins in Identity::Member.twins(view).into_iter().filter(|twins| concerns(view, twins)) {
         if repairs.is_one_machine(view, &twins) {
@@ -215,7 +215,7 @@ fn copies(view: &View<'_>, repairs: &mut Repairs) -> BTreeMap<NodeName, CopiedMe
 /// the same lease to hosts with the same machine-id. Therefore the MAC address in the inventory must confirm the host,
 /// and the swarm's record must not have another name. A membership that is taken from the wrong host cannot be
 /// restored.
-fn member<'a>(view: &View<'_>, twins: &'a Duplicates) -> Result<&'a NodeName, String> {
+fn member<'a>(view: &ClusterView<'_>, twins: &'a Duplicates) -> Result<&'a NodeName, String> {
     let has_address = |name: &&NodeName| view.hosts.get(*name).is_some_and(has_its_address);
     let name = match twins.nodes.iter().filter(has_address).collect::<Vec<_>>()[..] {
         [name] => name,
@@ -237,14 +237,14 @@ fn member<'a>(view: &View<'_>, twins: &'a Duplicates) -> Result<&'a NodeName, St
 }
 
 /// Whether a host has the network card that the inventory names. None if the inventory names no card.
-fn has_its_card(view: &View<'_>, name: &NodeName) -> Option<bool> {
+fn has_its_card(view: &ClusterView<'_>, name: &NodeName) -> Option<bool> {
     let mac = view.inventory.node(name)?.mac.as_ref()?;
     let interfaces = view.hosts.get(name).into_iter().flat_map(|host| &host.facts.network);
     Some(interfaces.into_iter().any(|interface| interface.mac == *mac))
 }
 
 /// Whether any of these hosts may be changed.
-fn concerns(view: &View<'_>, twins: &Duplicates) -> bool {
+fn concerns(view: &ClusterView<'_>, twins: &Duplicates) -> bool {
     twins.nodes.iter().any(|name| view.choices.includes(name))
 }
 
@@ -256,7 +256,7 @@ fn has_its_address(host: &Host) -> bool {
 /// The host that keeps a shared identity: the member of our swarm, or else the first host. A host name stays with the
 /// node of this name.
 fn keeper<'a>(
-    view: &View<'a>,
+    view: &ClusterView<'a>,
     identity: Identity,
     twins: &Duplicates,
     rank: &dyn Fn(&NodeName) -> u8,
@@ -275,7 +275,7 @@ impl Repairs {
 
     /// Whether some of these nodes are the same machine, which is in the inventory several times. Such nodes are
     /// refused.
-    fn is_one_machine(&mut self, view: &View<'_>, twins: &Duplicates) -> bool {
+    fn is_one_machine(&mut self, view: &ClusterView<'_>, twins: &Duplicates) -> bool {
         let mut boots: BTreeMap<&str, Vec<NodeName>> = BTreeMap::new();
         for name in &twins.nodes {
             let boot = view.hosts.get(name).map_or("", |host| &host.facts.system.boot_id);
@@ -291,7 +291,7 @@ impl Repairs {
         true
     }
 
-    fn repair(&mut self, view: &View<'_>, identity: Identity, node: &Node) {
+    fn repair(&mut self, view: &ClusterView<'_>, identity: Identity, node: &Node) {
         let name = &node.name;
         let Some(host) = view.hosts.get(&node.name) else { return };
         let repair = match identity {
@@ -329,14 +329,14 @@ impl Repairs {
         self.step(view, node, repair);
     }
 
-    fn engine(&mut self, view: &View<'_>, node: &Node, member: Option<CopiedMembership>) {
+    fn engine(&mut self, view: &ClusterView<'_>, node: &Node, member: Option<CopiedMembership>) {
         let engine = view.hosts.get(&node.name).and_then(Host::engine);
         let root = engine.map(|running| running.settings.root.as_str()).filter(|root| root.starts_with('/'));
         let root = root.unwrap_or(engine_data::DEFAULT_DATA_ROOT).to_owned();
         self.step(view, node, Repair::Engine { root, member });
     }
 
-    fn step(&mut self, view: &View<'_>, Node { name, .. }: &Node, repair: Repair) {
+    fn step(&mut self, view: &ClusterView<'_>, Node { name, .. }: &Node, repair: Repair) {
         if !view.choices.includes(name) {
             let message = format!("{name} is a copy of another node's SD card, and `--limit` leaves it out");
             // The finding names no nodes, because `--limit` would hide it otherwise.

@@ -15,7 +15,7 @@ use super::bound::{self, PathState};
 use super::engine::{self, Part, UNIT};
 use super::templates::{TemplateError, Texts};
 use super::{PhaseName, clones, first_login, placed, reboot, wait_for_shares};
-use crate::cluster::{Choices, Host, View};
+use crate::cluster::{Choices, ClusterView, Host};
 use crate::rules::distribution;
 use crate::rules::kernel::missing_nfs;
 
@@ -125,7 +125,7 @@ pub(super) fn resources(
 ///
 /// # Errors
 /// Returns why such a system cannot get the engine of the inventory.
-pub fn downloads(view: &View<'_>, host: &Host) -> Result<Vec<Resource>, Problem> {
+pub fn downloads(view: &ClusterView<'_>, host: &Host) -> Result<Vec<Resource>, Problem> {
     let (inventory, choices) = (view.inventory, Choices { replace_engine: true, ..view.choices.clone() });
     let mut all = Vec::new();
     for node in &inventory.nodes {

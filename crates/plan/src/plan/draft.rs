@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skep_inventory::model::NodeName;
 
 use super::{Action, Phase, PhaseName, Plan, Step};
-use crate::cluster::{Finding, View};
+use crate::cluster::{ClusterView, Finding};
 
 /// A plan whose phases can still get or lose steps.
 #[derive(Default)]
@@ -32,7 +32,7 @@ impl Draft {
 }
 
 /// Removes steps and findings that are only about nodes outside `--limit`.
-pub(super) fn keep_to_limit(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+pub(super) fn keep_to_limit(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     for steps in phases.values_mut() {
         steps.retain(|step| view.choices.includes(&step.node));
     }

@@ -21,7 +21,7 @@ pub(super) use members::Members;
 
 use super::{Phase, PhaseName, Step, floating, own_units};
 use crate::cluster::data_path::GOSSIP;
-use crate::cluster::{Finding, Host, PORT, View, advertise};
+use crate::cluster::{ClusterView, Finding, Host, PORT, advertise};
 
 /// The name of its unit.
 pub const NAME: &str = "skep-firewall";
@@ -153,7 +153,7 @@ pub fn nfs_clients(inventory: &Inventory, node: &Node, host: &Host) -> Result<Op
 
 /// Whether a step outside `--limit` is needed, because its node would shut one of the chosen nodes out, or would stay
 /// open to a machine that has left.
-pub(super) fn admits_chosen(view: &View<'_>, members: &Members, change: &own_unit::Change) -> bool {
+pub(super) fn admits_chosen(view: &ClusterView<'_>, members: &Members, change: &own_unit::Change) -> bool {
     let Some(before) = change.before.get(&own_unit::folder(NAME).join(RULES)) else { return false };
     let mut needed = view.chosen().flat_map(|node| members.rules_of(&node.name.0));
     let admits = needed.any(|rule| !before.lines().any(|line| line.trim() == rule));
@@ -163,7 +163,7 @@ pub(super) fn admits_chosen(view: &View<'_>, members: &Members, change: &own_uni
 }
 
 /// What the firewall leaves open.
-pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(super) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     if view.inventory.firewall().is_none() {
         return Vec::new();
     }
@@ -179,7 +179,7 @@ pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
 }
 
 /// The steps after nodes have left the swarm for good: they lose their firewall, and the others close to them.
-pub fn after_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
+pub fn after_removal(view: &ClusterView<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
     let members = Members::of(view, leaving);
     let steps = view.seen().filter_map(|(node, host)| {
         let desired = match leaving.contains(&node.name) {
@@ -201,7 +201,7 @@ pub fn stopped(node: &NodeName, host: &Host) -> Option<Finding> {
 }
 
 /// The nodes that do not have the firewall of the inventory now. None if there are none.
-pub fn outdated(view: &View<'_>) -> Option<Finding> {
+pub fn outdated(view: &ClusterView<'_>) -> Option<Finding> {
     view.inventory.firewall()?;
     let members = Members::of(view, &[]);
     // Some boards have a new hardware address after each boot. The others still hear them by their IP address.

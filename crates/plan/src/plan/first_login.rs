@@ -12,7 +12,7 @@ use skep_inventory::SecretSource;
 use skep_inventory::model::{Login, Node, NodeName};
 
 use crate::cluster::membership::NodeStanding;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{Action, PhaseName, Plan, Step};
 
 pub(super) use presets::{preset_passwords, replace_preset_passwords};
@@ -91,7 +91,7 @@ pub(super) fn wanted(node: &Node) -> Vec<Resource> {
 }
 
 /// The first logins, in the order of the inventory.
-pub(super) fn steps(view: &View<'_>) -> Vec<Step> {
+pub(super) fn steps(view: &ClusterView<'_>) -> Vec<Step> {
     let step = |node: &Node| {
         let user = node.first_login.as_ref()?.user.clone();
         let begun = is_begun(view, node);
@@ -102,7 +102,7 @@ pub(super) fn steps(view: &View<'_>) -> Vec<Step> {
 }
 
 /// Warns of image passwords that this run could not replace. The run continues nevertheless.
-pub fn passwords_owed(view: &View<'_>) -> Vec<Finding> {
+pub fn passwords_owed(view: &ClusterView<'_>) -> Vec<Finding> {
     let finding = |(node, fault): (&NodeName, &Fault)| {
         let help = fault.help.as_deref().unwrap_or("fix this, then run `skep up` again");
         Finding::of(node, format!("the image's password of {node} may still be valid: {}", fault.cause), help)
@@ -111,7 +111,7 @@ pub fn passwords_owed(view: &View<'_>) -> Vec<Finding> {
 }
 
 /// Warns of members that get another host name.
-pub(super) fn renamed_members(view: &View<'_>) -> Vec<Finding> {
+pub(super) fn renamed_members(view: &ClusterView<'_>) -> Vec<Finding> {
     let warning = |node: &Node| {
         let (name, new) = (&node.name, node.first_login.as_ref()?.hostname.as_ref()?);
         let old = &view.hosts.get(name)?.facts.system.hostname;
@@ -129,7 +129,7 @@ pub(super) fn renamed_members(view: &View<'_>) -> Vec<Finding> {
 
 /// Whether a login with a key works, but the image's password was not dealt with yet. False if this run has already
 /// tried.
-fn is_begun(view: &View<'_>, node: &Node) -> bool {
+fn is_begun(view: &ClusterView<'_>, node: &Node) -> bool {
     if view.owed.contains_key(&node.name) {
         return false;
     }
@@ -150,7 +150,7 @@ fn wizard_of(host: &Host) -> Option<&wizard::Observed> {
 }
 
 /// The first logins, which `skep up` does before anything else. Empty if there are none.
-pub fn first_logins(view: &View<'_>) -> Plan {
+pub fn first_logins(view: &ClusterView<'_>) -> Plan {
     let steps = steps(view);
     let warning = (!steps.is_empty()).then(|| more_later(&steps));
     let mut plan = Plan::of(PhaseName::FirstLogin, steps);
@@ -217,7 +217,7 @@ mod tests {
         let mut world = boards(false);
         world.hosts.remove(&NodeName::from("n1"));
         let fresh = [NodeName::from("n1")].into();
-        let view = View { fresh: &fresh, ..world.view() };
+        let view = ClusterView { fresh: &fresh, ..world.view() };
         let plan = make(&view);
         assert!(plan.refusals.is_empty() && plan.problems.is_empty(), "{plan:?}");
         let first: Vec<_> = titles(&plan).into_iter().filter(|title| title.contains(" n1: ")).collect();

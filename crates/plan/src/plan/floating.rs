@@ -18,7 +18,7 @@ use skep_inventory::model::{Inventory, Node, NodeName};
 use super::templates::Texts;
 use super::{Phase, PhaseName, Step};
 use crate::cluster::floating::REFUSED_HELP;
-use crate::cluster::{Finding, Host, View, advertise};
+use crate::cluster::{ClusterView, Finding, Host, advertise};
 
 /// The configuration of the user's own keepalived.
 pub(super) const USERS_FILE: &str = "/etc/keepalived/keepalived.conf";
@@ -167,13 +167,13 @@ fn fitting_link<'h>(
 }
 
 /// The steps after nodes have left the swarm for good.
-pub fn after_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
+pub fn after_removal(view: &ClusterView<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
     let steps = leaving.iter().filter_map(|node| super::own_units::step(view, node, absent()));
     Phase { name: PhaseName::Floating, steps: steps.collect() }
 }
 
 /// The nodes that cannot take an address over, or that may hold one which the inventory does not have.
-pub fn outdated(view: &View<'_>) -> Option<Finding> {
+pub fn outdated(view: &ClusterView<'_>) -> Option<Finding> {
     let differs = |(node, host): &(&Node, &Host)| {
         let wanted = wanted(view.inventory, node, host, &Texts::new(&view.inventory.templates, node));
         host.facts.surroundings.floating.is_off

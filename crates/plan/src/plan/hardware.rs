@@ -19,7 +19,7 @@ use super::unmounted::data;
 use super::wait_for_shares::unit_word;
 use super::{Action, PhaseName, Step};
 use crate::cluster::hardware::{needed_disks, of_devices, of_disk};
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 
 const DROPIN: &str = "20-skep-disks.conf";
 const CONTAINERD: &str = "containerd.service";
@@ -43,7 +43,7 @@ pub fn word(node: &NodeName, at: &Path) -> String {
 }
 
 /// The blank disks that the inventory wants formatted, each with its [`word`].
-pub fn blank<'v>(view: &'v View<'_>) -> Vec<(String, &'v Disk, &'v Block)> {
+pub fn blank<'v>(view: &'v ClusterView<'_>) -> Vec<(String, &'v Disk, &'v Block)> {
     let mut blank = Vec::new();
     for (node, host) in view.seen().filter(|(node, _)| view.choices.includes(&node.name)) {
         for (at, disk) in
@@ -57,7 +57,7 @@ pub fn blank<'v>(view: &'v View<'_>) -> Vec<(String, &'v Disk, &'v Block)> {
     blank
 }
 
-pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
     let blank = blank(view);
     for (node, host) in view.seen() {
         for resource in resources(view, node, host) {
@@ -101,7 +101,7 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
 }
 
 /// An engine depends on the disk that its data leave until they have left it: the move may fail, or have to wait.
-pub(super) fn release_after_move(view: &View<'_>, draft: &mut Draft) {
+pub(super) fn release_after_move(view: &ClusterView<'_>, draft: &mut Draft) {
     for (node, host) in view.seen() {
         let (now, wanted) = (host.facts.swarm_files.data_directory(), data(view.inventory, host));
         let mut disks =
@@ -126,7 +126,7 @@ pub(super) fn release_after_move(view: &View<'_>, draft: &mut Draft) {
 }
 
 /// Devices that tasks cannot use, and disks that take no writes. No step fixes either.
-pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(super) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     let disks = view.hosts.iter().flat_map(|(node, host)| {
         let needed = needed_disks(view, node, host, &[]).into_iter();
         needed.filter(|disk| disk.state == DiskState::ReadOnly).filter_map(|disk| of_disk(node, disk))
@@ -155,7 +155,7 @@ fn taken_away(node: &NodeName, change: &Change) -> Option<Finding> {
     })
 }
 
-fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
+fn resources(view: &ClusterView<'_>, node: &Node, host: &Host) -> Vec<Resource> {
     let (inventory, listed) = (view.inventory, view.inventory.hardware(&node.name));
     let root = data(inventory, host);
     let disk = |(at, disk): (&PathBuf, &Disk)| {
@@ -216,7 +216,7 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
 }
 
 /// The default leaves a host alone that has its own runc in the place of the wrapper.
-fn has_one_writer(view: &View<'_>, host: &Host) -> bool {
+fn has_one_writer(view: &ClusterView<'_>, host: &Host) -> bool {
     let inventory = view.inventory;
     let is_taken =
         matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.is_taken());

@@ -6,12 +6,12 @@ use skep_inventory::model::Node;
 use super::draft::Draft;
 use super::templates::Texts;
 use super::{Plan, desire, placed, shares, storage, unmounted};
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{Action, Origin, PhaseName};
 use crate::rules::{clocks, nfs};
 
 /// Adds the steps of all hosts, and what stands against these steps.
-pub(super) fn compare_all(view: &View<'_>, draft: &mut Draft) {
+pub(super) fn compare_all(view: &ClusterView<'_>, draft: &mut Draft) {
     for (node, host) in view.seen() {
         for (phase, step) in shares::remove_old_mounts(view.inventory, node, host) {
             draft.phase(phase).push(step);
@@ -29,7 +29,7 @@ pub(super) fn compare_all(view: &View<'_>, draft: &mut Draft) {
 }
 
 /// Plans one host: compares what it has with what it should have.
-fn compare(node: &Node, host: &Host, view: &View<'_>, draft: &mut Draft) {
+fn compare(node: &Node, host: &Host, view: &ClusterView<'_>, draft: &mut Draft) {
     let name = &node.name;
     let about = |Problem { message, help }| Finding::of(name, format!("{name}: {message}"), help);
     let texts = Texts::new(&view.inventory.templates, node);
@@ -66,7 +66,12 @@ pub(super) fn origin(node: &Node, change: &Change, texts: &Texts<'_>) -> Option<
 }
 
 /// The change that a resource needs on a host. Fails if the change cannot be planned.
-fn change(view: &View<'_>, node: &Node, host: &Host, resource: &Resource) -> Result<Option<Change>, Problem> {
+fn change(
+    view: &ClusterView<'_>,
+    node: &Node,
+    host: &Host,
+    resource: &Resource,
+) -> Result<Option<Change>, Problem> {
     let observed = match (resource, host.observed.get(&resource.key())) {
         (Resource::Mount(mount), _) if shares::is_not_served(view, node, &mount.at) => return Ok(None),
         // The directory that was observed is on an old mount, which will be removed.
@@ -84,7 +89,7 @@ fn change(view: &View<'_>, node: &Node, host: &Host, resource: &Resource) -> Res
     change.as_ref().and_then(|change| shares::cannot_be_mounted(view, node, change)).map_or(Ok(change), Err)
 }
 
-fn judge_shares(view: &View<'_>, node: &Node, host: &Host, exports_change: bool, plan: &mut Plan) {
+fn judge_shares(view: &ClusterView<'_>, node: &Node, host: &Host, exports_change: bool, plan: &mut Plan) {
     let refused = match exports_change {
         true => shares::judge(view.inventory, node, host, nfs::not_exportable),
         false => Vec::new(),

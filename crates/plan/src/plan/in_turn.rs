@@ -10,13 +10,13 @@ use skep_inventory::model::{NodeName, Role};
 use super::draft::Draft;
 use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_ready};
 use crate::cluster::quorum::{Managers, can_lose, quorum};
-use crate::cluster::{AVAILABILITY_LABEL, Finding, Severity, View};
+use crate::cluster::{AVAILABILITY_LABEL, ClusterView, Finding, Severity};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, PhaseName, Plan, Step};
 
 /// Drains a member before the steps that stop its engine, and makes it available again after them. A member that an
 /// earlier run left drained is always made available again, unless an earlier phase does this.
-pub(super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+pub(super) fn arrange(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     let steps = phases.remove(&PhaseName::Engine).unwrap_or_default();
     let undrains = |step: &&Step| matches!(step.action, Action::Swarm(SwarmAction::Undrain { .. }));
     let given_back = phases.values().flatten().filter(undrains).map(|step| step.node.clone()).collect();
@@ -27,7 +27,7 @@ pub(super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
 /// leader only once. If engines get another version, workers follow all managers: new engines may ask old managers for
 /// things that these do not have.
 pub(super) fn in_turn(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     given_back: &BTreeSet<NodeName>,
     mut steps: Vec<Step>,
     plan: &mut Plan,

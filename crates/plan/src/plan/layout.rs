@@ -1,14 +1,17 @@
 //! What the gate needs to know of an inventory. `skep serve` has it in its settings, for updates without a commit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use skep_agent::backup::folders::rule_for;
+use skep_docker::Spec;
 use skep_inventory::backup::VolumeRule;
 use skep_inventory::floating::Floating;
 use skep_inventory::model::{Inventory, NodeName};
+
+use crate::cluster::local_files::written_data;
 
 /// Where addresses, disks and files are.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,10 +62,21 @@ impl Layout {
         }
     }
 
+    /// Whether the inventory has `backup`.
+    pub fn has_backups(&self) -> bool {
+        self.caches.is_some()
+    }
+
     /// Whether a service misses the files of a volume or folder on another node.
     pub fn stays_behind(&self, name: &str) -> bool {
         !self.shared.iter().any(|path| Path::new(name).starts_with(path))
             && self.caches.as_ref().and_then(|rules| rule_for(rules, name)) != Some(&true)
+    }
+
+    /// The volumes and folders that a service writes to, and that it would miss on another node.
+    pub fn local_data(&self, spec: &Spec) -> BTreeSet<String> {
+        // With a template in its name, each task has a volume of its own.
+        written_data(spec).filter(|name| self.stays_behind(name) && !name.contains("{{")).collect()
     }
 
     /// The disk of another node on which a folder belongs. None if this node has such a disk too.

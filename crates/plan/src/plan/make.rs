@@ -14,13 +14,13 @@ use super::{
     validate,
 };
 use crate::cluster::twins::Identity;
-use crate::cluster::{Finding, Severity, View, open_hosts};
+use crate::cluster::{ClusterView, Finding, Severity, open_hosts};
 use crate::plan::swarm::{old_inventory, steps};
 use crate::plan::{Action, PhaseName, Plan, Step};
 use crate::rules::{architecture, kernel, moved, pools};
 
 /// What makes a plan, in this order. Each pass sees the steps of those before it.
-const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
+const PASSES: &[fn(&ClusterView<'_>, &mut Draft)] = &[
     refuse_unfit_hosts,
     hardware::arrange,
     host::compare_all,
@@ -42,7 +42,7 @@ const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
 ];
 
 /// What the user should know, whatever the steps are.
-const WARNINGS: &[fn(&View<'_>) -> Vec<Finding>] = &[
+const WARNINGS: &[fn(&ClusterView<'_>) -> Vec<Finding>] = &[
     moved::warnings,
     shares::warnings,
     pools::warnings,
@@ -58,7 +58,7 @@ const WARNINGS: &[fn(&View<'_>) -> Vec<Finding>] = &[
 ];
 
 /// Makes the plan that brings hosts and swarm from their present state to what the inventory wants.
-pub fn make(view: &View<'_>) -> Plan {
+pub fn make(view: &ClusterView<'_>) -> Plan {
     let repairs = clones::repairs(view);
     if !repairs.is_empty() {
         return repairs;
@@ -68,17 +68,17 @@ pub fn make(view: &View<'_>) -> Plan {
     draft.finish()
 }
 
-fn refuse_unfit_hosts(view: &View<'_>, draft: &mut Draft) {
+fn refuse_unfit_hosts(view: &ClusterView<'_>, draft: &mut Draft) {
     draft.plan.refusals.extend(validate::refusals(view));
 }
 
-fn warn(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+fn warn(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     plan.warn(WARNINGS.iter().flat_map(|rule| rule(view)).chain(old_data(phases)));
     plan.report(kernel::nfs_problems(view));
 }
 
 /// The swarm is only planned once skep can log in to all new hosts.
-fn first_logins_or_swarm(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+fn first_logins_or_swarm(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     let taken_in = first_login::steps(view);
     if taken_in.is_empty() && view.choices.hosts_only {
         return;
@@ -97,11 +97,11 @@ fn first_logins_or_swarm(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     }
 }
 
-fn add_hooks(view: &View<'_>, draft: &mut Draft) {
+fn add_hooks(view: &ClusterView<'_>, draft: &mut Draft) {
     hooks::insert(view.inventory, view.run, &mut draft.phases);
 }
 
-fn doubt_old_inventory(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+fn doubt_old_inventory(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     let has_steps = phases.values().any(|steps| !steps.is_empty());
     // Stacks and plugins follow the plan, even if it has no steps.
     let changes = has_steps || !view.inventory.stacks.is_empty() || !view.inventory.plugins.is_empty();

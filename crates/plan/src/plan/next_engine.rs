@@ -10,7 +10,7 @@ use super::draft::Draft;
 use super::swarm::SwarmAction;
 use super::upgrade::known::{self, NEWEST, Release, release};
 use super::{Action, Plan, Step};
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE};
 use crate::rules::engine_options;
 
@@ -101,7 +101,7 @@ pub fn breaks_ipv6_subnets(hosts: &std::collections::BTreeMap<NodeName, Host>, p
 }
 
 /// Warns if nodes join a swarm whose engines do not fit together.
-pub(super) fn warn_of_mixed_swarm(view: &View<'_>, draft: &mut Draft) {
+pub(super) fn warn_of_mixed_swarm(view: &ClusterView<'_>, draft: &mut Draft) {
     let steps = || draft.phases.values().flatten();
     if !steps().any(|step| matches!(step.action.of_swarm(), Some(SwarmAction::Join { .. }))) {
         return;

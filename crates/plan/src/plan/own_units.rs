@@ -8,7 +8,7 @@ use super::draft::Draft;
 use super::firewall::{self, Members};
 use super::templates::Texts;
 use super::{Action, PhaseName, Step, floating, host};
-use crate::cluster::{Finding, View};
+use crate::cluster::{ClusterView, Finding};
 
 /// What each run reads. A node may have the units of keys that the inventory has lost.
 pub(super) fn keys(inventory: &Inventory) -> impl Iterator<Item = Key> {
@@ -23,7 +23,7 @@ pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> impl Iterator<
 }
 
 /// Adds the steps. This comes after `--limit` was applied, because all members must admit a new node.
-pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
     let members = Members::of(view, &[]);
     for (node, host) in view.seen() {
         let (name, texts) = (&node.name, Texts::new(&view.inventory.templates, node));
@@ -76,12 +76,12 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
     }
 }
 
-fn change(view: &View<'_>, node: &NodeName, desired: &own_unit::Desired) -> Option<own_unit::Change> {
+fn change(view: &ClusterView<'_>, node: &NodeName, desired: &own_unit::Desired) -> Option<own_unit::Change> {
     OwnUnit::diff(desired, view.hosts.get(node)?.own_unit(&desired.name)?).ok()?
 }
 
 /// The step after which a node has this unit. None if it has it, or could not be read.
-pub(super) fn step(view: &View<'_>, node: &NodeName, desired: own_unit::Desired) -> Option<Step> {
+pub(super) fn step(view: &ClusterView<'_>, node: &NodeName, desired: own_unit::Desired) -> Option<Step> {
     change(view, node, &desired).map(|change| Step::change(node, Change::OwnUnit(change)))
 }
 

@@ -18,7 +18,7 @@ use skep_inventory::model::{Inventory, Node, NodeName};
 use self::packages::{EngineFate, PackageRemoval};
 use super::{Phase, PhaseName, Plan, Step, placed, shares};
 use crate::cluster::obstacle::why_unread;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::rules::distribution;
 
 /// Options that say where the engine finds its volumes and images.
@@ -42,7 +42,7 @@ pub fn keys() -> [Key; 2] {
 }
 
 /// The steps for hosts that are in no swarm any more. Refuses if one of them cannot be read.
-pub fn plan(view: &View<'_>, nodes: &[NodeName]) -> Plan {
+pub fn plan(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
     let wishes = Inventory { shares: Vec::new(), files: Vec::new(), ..view.inventory.clone() };
     let mut phases = STAGES.map(|(name, _)| Phase { name, steps: Vec::new() });
     let mut warnings = Vec::new();
@@ -65,7 +65,7 @@ pub fn plan(view: &View<'_>, nodes: &[NodeName]) -> Plan {
     Plan { warnings, ..Plan::new(phases.into()) }
 }
 
-fn unread(view: &View<'_>, node: &NodeName) -> Finding {
+fn unread(view: &ClusterView<'_>, node: &NodeName) -> Finding {
     let why = why_unread(std::slice::from_ref(node), view.obstacles, "did not answer");
     let help =
         format!("let SSH reach it; if it is lost for good, run `skep node rm {node}` without `--purge`");

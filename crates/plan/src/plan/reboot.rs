@@ -17,7 +17,7 @@ use skep_inventory::model::{Node, NodeName, RebootPolicy};
 use super::draft::Draft;
 use super::in_turn::{Absence, may_be_away, warn_of_lock, while_drained};
 use crate::cluster::membership::Membership;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{Action, PhaseName, Step, clones};
 
 /// The boot settings that enable these cgroup controllers. None if skep does not manage boot settings.
@@ -41,11 +41,11 @@ pub(super) fn possible(facts: &Facts) -> Vec<&'static str> {
 }
 
 /// The nodes that need a reboot and that skep can reboot, each with the reason.
-pub fn due(view: &View<'_>) -> BTreeMap<NodeName, Due> {
+pub fn due(view: &ClusterView<'_>) -> BTreeMap<NodeName, Due> {
     needed(view).into_iter().filter(|(name, _)| !is_this_computer(view, name)).collect()
 }
 
-pub(super) fn is_this_computer(view: &View<'_>, name: &NodeName) -> bool {
+pub(super) fn is_this_computer(view: &ClusterView<'_>, name: &NodeName) -> bool {
     view.inventory.node(name).is_some_and(|node| node.login.is_this_computer)
 }
 
@@ -58,7 +58,7 @@ pub(super) fn left_to_user(name: &NodeName, what_for: &str) -> Finding {
 }
 
 /// The nodes that need a reboot, now or after a change of their boot files.
-fn needed(view: &View<'_>) -> BTreeMap<NodeName, Due> {
+fn needed(view: &ClusterView<'_>) -> BTreeMap<NodeName, Due> {
     let due = |host: &Host| Due {
         controllers: lacking(host).unwrap_or_default(),
         machine_id: clones::awaits_reboot(host),
@@ -78,7 +78,7 @@ impl Due {
 }
 
 /// Whether this run may reboot hosts.
-fn allowed(view: &View<'_>) -> bool {
+fn allowed(view: &ClusterView<'_>) -> bool {
     match view.inventory.boot.reboot {
         RebootPolicy::Auto => true,
         RebootPolicy::Ask => view.choices.reboot,
@@ -103,7 +103,7 @@ fn outlook_of(host: &Host) -> Option<BootAction> {
 
 /// Adds the reboots to the end of the kernel phase. A node is drained before its reboot and made available again
 /// afterwards.
-pub(super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+pub(super) fn arrange(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     plan.warn(hopeless(view));
     let own = needed(view).into_iter().filter(|(name, _)| is_this_computer(view, name));
     plan.warn(own.map(|(name, due)| left_to_user(&name, &due.what_for())));
@@ -137,7 +137,7 @@ fn turn(node: &Node, host: &Host, due: &Due, membership: &Membership) -> Vec<Ste
 }
 
 /// Warns of hosts that need a reboot, if this run does not reboot them.
-fn put_off(view: &View<'_>, due: &BTreeMap<NodeName, Due>) -> Vec<Finding> {
+fn put_off(view: &ClusterView<'_>, due: &BTreeMap<NodeName, Due>) -> Vec<Finding> {
     let help = match view.inventory.boot.reboot {
         RebootPolicy::Never => {
             "reboot them one manager at a time; with `boot: {reboot: auto}` in the inventory, skep does it"
@@ -165,7 +165,7 @@ fn put_off(view: &View<'_>, due: &BTreeMap<NodeName, Due>) -> Vec<Finding> {
 }
 
 /// Warns of hosts that lack controllers which no change can enable. Nodes with the same message share one finding.
-fn hopeless(view: &View<'_>) -> Vec<Finding> {
+fn hopeless(view: &ClusterView<'_>) -> Vec<Finding> {
     let mut found: BTreeMap<(String, String), Vec<NodeName>> = BTreeMap::new();
     for (name, host) in view.hosts {
         if let Some(BootAction::Unfixable(problem)) = outlook_of(host) {

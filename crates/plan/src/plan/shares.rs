@@ -13,7 +13,7 @@ use skep_inventory::sharing;
 use super::bound::{self, PathState};
 use super::desire;
 use super::engine::UNIT;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{PhaseName, Step};
 use crate::rules::InspectedHost;
 
@@ -53,7 +53,7 @@ fn points<'a>(inventory: &'a Inventory, node: &'a Node) -> impl Iterator<Item = 
 
 /// Whether the server of the share at `at` cannot serve it, because its NFS unit is masked. The mount would then wait
 /// for the server until it fails. The plan reports this problem for the server itself.
-pub(super) fn is_not_served(view: &View<'_>, node: &Node, at: &Path) -> bool {
+pub(super) fn is_not_served(view: &ClusterView<'_>, node: &Node, at: &Path) -> bool {
     let share = sharing::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at);
     let server = share.and_then(|(share, _)| view.hosts.get(&share.server));
     server.and_then(|server| server.unit(desire::NFS_UNIT)).is_some_and(|unit| unit.is_masked())
@@ -61,7 +61,7 @@ pub(super) fn is_not_served(view: &View<'_>, node: &Node, at: &Path) -> bool {
 
 /// The problem if a step will fail to mount a share, because another exports file of its server sets the
 /// root of NFSv4. Clients then do not find the share by its path, even if it is below that root.
-pub(super) fn cannot_be_mounted(view: &View<'_>, node: &Node, change: &Change) -> Option<Problem> {
+pub(super) fn cannot_be_mounted(view: &ClusterView<'_>, node: &Node, change: &Change) -> Option<Problem> {
     use mount::Action::{Mount, Remount};
     let Change::Mount(mount::Change { at, action: Mount | Remount, .. }) = change else { return None };
     let (share, _) = sharing::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at)?;
@@ -102,7 +102,7 @@ pub fn judge(
 }
 
 /// Warns of files that the user has to move, because skep does not move files.
-pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(super) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
     for (node, host) in view.seen() {
         let moved = |(name, path): (String, PathBuf)| left_behind(view.inventory, node, &name, &path);

@@ -6,14 +6,14 @@ use skep_agent::facts::SwarmNode;
 use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
 use crate::cluster::obstacle::why_unread;
-use crate::cluster::{AVAILABILITY_LABEL, Finding, View, is_labelled, join};
+use crate::cluster::{AVAILABILITY_LABEL, ClusterView, Finding, is_labelled, join};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::secrets::through_manager;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step};
 
 /// Stops the services, then switches all nodes off: workers first, then managers, and last the servers of shares, which
 /// the others still need.
-pub fn shutdown(view: &View<'_>) -> Plan {
+pub fn shutdown(view: &ClusterView<'_>) -> Plan {
     let servers: BTreeSet<&NodeName> = view.inventory.shares.iter().map(|share| &share.server).collect();
     let rank = |node: &Node| match node.role {
         _ if servers.contains(&node.name) => 2,
@@ -71,7 +71,7 @@ fn left_to_user(staying: &[NodeName]) -> Option<Finding> {
 }
 
 /// Lets the nodes run tasks again that [`shutdown`] has drained. Those that are still off stay drained.
-pub fn start(view: &View<'_>) -> Plan {
+pub fn start(view: &ClusterView<'_>) -> Plan {
     let names = view.inventory.nodes.iter().map(|node| &node.name);
     let off: Vec<NodeName> = names.filter(|name| !view.hosts.contains_key(*name)).cloned().collect();
     let mut plan = through_manager(view, |_, roster| {
@@ -98,7 +98,7 @@ pub fn start(view: &View<'_>) -> Plan {
 }
 
 /// The finding if skep has drained members that are ready. It also says whether no member takes tasks.
-pub fn not_started(view: &View<'_>) -> Option<(Finding, bool)> {
+pub fn not_started(view: &ClusterView<'_>) -> Option<(Finding, bool)> {
     let membership = view.membership();
     let waiting =
         membership.records().filter(|it| it.labels.contains_key(AVAILABILITY_LABEL) && it.state == "ready");

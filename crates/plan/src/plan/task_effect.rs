@@ -6,9 +6,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use skep_agent::backup::folders::label_key;
+use skep_agent::resource::Change;
 use skep_inventory::model::Role;
 
 use super::backup::BackupAction;
+use super::serve::ServeAction;
 use super::swarm::SwarmAction;
 use super::volumes::VolumeAction;
 use super::{Action, Repair};
@@ -76,9 +78,8 @@ impl Action {
             Self::Swarm(action) => action.on_tasks(),
             Self::Backup(action) => action.on_tasks(),
             Self::PowerOff => TaskEffect::StopsEngine(Absence::UntilStart),
-            Self::Change(change) if change.describe().effect.stops_engine() => {
-                TaskEffect::StopsEngine(Absence::Step)
-            }
+            Self::Change(change) => of_change(change),
+            Self::Serve(action) => action.on_tasks(),
             Self::Repair(Repair::Engine { .. }) => TaskEffect::StopsEngine(Absence::Step),
             // A drain comes before those that tasks would notice.
             Self::Volumes(Forget { .. } | Plugin { .. } | Program { .. }) => TaskEffect::None,
@@ -87,7 +88,39 @@ impl Action {
             }
             // Its engine does not run.
             Self::Repair(Repair::DamagedFile { .. }) => TaskEffect::None,
-            Self::Change(_) | Self::Local(_) | Self::FirstLogin(_) | Self::Serve(_) => TaskEffect::None,
+            // A hook on this computer, and a host that has no engine yet.
+            Self::Local(_) | Self::FirstLogin(_) => TaskEffect::None,
+        }
+    }
+}
+
+fn of_change(change: &Change) -> TaskEffect<'static> {
+    use Change::*;
+    match change {
+        // Each of these says in its description whether it stops the engine this time.
+        Packages(_) | Dropin(_) | Unit(_) | Daemon(_) | Reboot(_) | Iptables(_) | Networkd(_)
+        | ContainerdRoot(_) | SwarmAddresses(_) => {
+            if change.describe().effect.stops_engine() {
+                TaskEffect::StopsEngine(Absence::Step)
+            } else {
+                TaskEffect::None
+            }
+        }
+        // A running task keeps what it has mounted.
+        Mount(_) | Exports(_) | Disk(_) | Devices(_) | Directory(_) | File(_) | Tree(_) => TaskEffect::None,
+        Module(_) | Sysctl(_) | Repository(_) | Hold(_) | Member(_) | Clock(_) | Boot(_) => TaskEffect::None,
+        Account(_) | Basics(_) | Sshd(_) | Wizard(_) | OwnUnit(_) | Footprint(_) => TaskEffect::None,
+        // skep cannot know what a command of the user does.
+        Hook(_) => TaskEffect::None,
+    }
+}
+
+impl ServeAction {
+    fn on_tasks(&self) -> TaskEffect<'_> {
+        use ServeAction::*;
+        match self {
+            Install { .. } | Authorize { .. } | SendAgent { .. } => TaskEffect::None,
+            RemoveAgent | Revoke | RevokeAt { .. } | Remove => TaskEffect::None,
         }
     }
 }

@@ -6,7 +6,7 @@ use skep_agent::facts::Engine;
 use skep_agent::resource::packages::version::is_older;
 use skep_inventory::model::{EngineSource, Inventory, Node};
 
-use crate::cluster::{Finding, Host, View, advertise};
+use crate::cluster::{ClusterView, Finding, Host, advertise};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::rules::distribution;
@@ -18,7 +18,7 @@ const FIRST: &str = "25.0.0";
 
 /// Warns of nodes that are about to advertise an IPv6 address, although their engine has overlay networks over IPv4
 /// only.
-pub(super) fn warnings(view: &View<'_>, steps: &[Step]) -> Vec<Finding> {
+pub(super) fn warnings(view: &ClusterView<'_>, steps: &[Step]) -> Vec<Finding> {
     let joins = steps.iter().filter_map(|step| match step.action.of_swarm()? {
         SwarmAction::Init { advertise, .. } | SwarmAction::Join { advertise, .. } => {
             Some((&step.node, *advertise))

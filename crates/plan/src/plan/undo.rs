@@ -16,13 +16,13 @@ use skep_inventory::model::{Node, NodeName, Role};
 
 pub use past_run::{PastAction, PastRun, PastStep};
 
-use crate::cluster::{Finding, Holdings, View};
+use crate::cluster::{ClusterView, Finding, Holdings};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::undo::SwarmUndo;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step, in_turn};
 
 /// Plans the undo of a run. If the run made the swarm, `holdings` is what the swarm contains.
-pub fn make(past_run: &PastRun, view: &View<'_>, holdings: Holdings) -> Plan {
+pub fn make(past_run: &PastRun, view: &ClusterView<'_>, holdings: Holdings) -> Plan {
     let (within, problems) = within_reach(past_run, view);
     let mut plan = Plan { problems, ..Plan::default() };
     plan.warn(remaining(past_run, view));
@@ -68,7 +68,7 @@ pub fn make(past_run: &PastRun, view: &View<'_>, holdings: Holdings) -> Plan {
 }
 
 /// Warns if a step takes a role from a node that the inventory still gives it.
-fn role_still_wanted(view: &View<'_>, step: &Step) -> Option<Finding> {
+fn role_still_wanted(view: &ClusterView<'_>, step: &Step) -> Option<Finding> {
     let role = match step.action {
         Action::Swarm(SwarmAction::Demote { .. }) => Role::Worker,
         Action::Swarm(SwarmAction::Promote { .. }) => Role::Manager,
@@ -84,7 +84,12 @@ fn role_still_wanted(view: &View<'_>, step: &Step) -> Option<Finding> {
 }
 
 /// Stops the engines of members that stay one after another, as `skep up` does.
-fn take_turns(view: &View<'_>, leaving: &BTreeSet<NodeName>, all: &mut [Phase<Vec<Step>>], plan: &mut Plan) {
+fn take_turns(
+    view: &ClusterView<'_>,
+    leaving: &BTreeSet<NodeName>,
+    all: &mut [Phase<Vec<Step>>],
+    plan: &mut Plan,
+) {
     for Phase { steps, .. } in all.iter_mut().filter(|phase| phase.name == PhaseName::Engine) {
         let (gone, stay) = steps.drain(..).partition(|step| leaving.contains(&step.node));
         *steps = [in_turn::in_turn(view, &BTreeSet::new(), stay, plan), gone].concat();
@@ -93,7 +98,7 @@ fn take_turns(view: &View<'_>, leaving: &BTreeSet<NodeName>, all: &mut [Phase<Ve
 
 /// The nodes that can be changed, and why other nodes cannot. Nodes that were not reached are left out, because they
 /// are reported elsewhere.
-fn within_reach(past_run: &PastRun, view: &View<'_>) -> (BTreeSet<NodeName>, Vec<Finding>) {
+fn within_reach(past_run: &PastRun, view: &ClusterView<'_>) -> (BTreeSet<NodeName>, Vec<Finding>) {
     let mut within = BTreeSet::new();
     let mut problems = Vec::new();
     let nodes: BTreeSet<&NodeName> = past_run.list.iter().map(|done| &done.node).collect();
@@ -122,7 +127,7 @@ fn within_reach(past_run: &PastRun, view: &View<'_>) -> (BTreeSet<NodeName>, Vec
 }
 
 /// Warns of changes that stay, because they cannot be undone or are not in the journal.
-fn remaining(past_run: &PastRun, view: &View<'_>) -> Vec<Finding> {
+fn remaining(past_run: &PastRun, view: &ClusterView<'_>) -> Vec<Finding> {
     let help = &format!("`skep runs show {}` shows what is known of the run", past_run.run);
     let lasting = past_run.lasting.iter().map(|(node, title)| {
         Finding::of(node, format!("this step on {node} cannot be undone: {title}"), help)

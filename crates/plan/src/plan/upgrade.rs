@@ -14,7 +14,7 @@ use skep_inventory::model::{EngineSource, NodeName, RebootPolicy};
 use super::draft::{Draft, keep_to_limit};
 use super::in_turn;
 use super::reboot::{is_this_computer, left_to_user};
-use crate::cluster::{Finding, Host, Severity, View, join};
+use crate::cluster::{ClusterView, Finding, Host, Severity, join};
 use crate::plan::{Action, PhaseName, Plan, Step, engine};
 use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE, RUNTIME, VERSIONED};
 
@@ -59,7 +59,7 @@ pub struct UpgradeFacts {
 }
 
 /// Plans the upgrade.
-pub fn upgrade(view: &View<'_>, found: &UpgradeFacts, scope: Scope) -> Plan {
+pub fn upgrade(view: &ClusterView<'_>, found: &UpgradeFacts, scope: Scope) -> Plan {
     let mut draft = Draft::default();
     let Draft { phases, plan } = &mut draft;
     let mut waiting = Vec::new();
@@ -108,7 +108,7 @@ pub fn upgrade(view: &View<'_>, found: &UpgradeFacts, scope: Scope) -> Plan {
 }
 
 /// The packages to upgrade on a host.
-fn updates(view: &View<'_>, offers: &Offers, scope: Scope) -> BTreeMap<String, Update> {
+fn updates(view: &ClusterView<'_>, offers: &Offers, scope: Scope) -> BTreeMap<String, Update> {
     let engines = distribution::engines();
     let mut updates = BTreeMap::new();
     if scope != Scope::Engine {
@@ -154,7 +154,7 @@ fn reboot(host: &Host, engine: bool) -> Action {
 
 /// Adds what is known about the new versions of the engine.
 fn judge_engines(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     UpgradeFacts { offers, encrypted }: &UpgradeFacts,
     scope: Scope,
     plan: &mut Plan,

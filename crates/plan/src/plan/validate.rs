@@ -4,12 +4,12 @@ use skep_agent::resource::Problem;
 use skep_inventory::model::{EngineSource, Inventory, NodeName};
 
 use crate::cluster::twins::Identity;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{clones, obstacles};
 use crate::rules::{clocks, distribution};
 
 /// Why nothing may be changed; empty if everything may be changed.
-pub(super) fn refusals(view: &View<'_>) -> Vec<Finding> {
+pub(super) fn refusals(view: &ClusterView<'_>) -> Vec<Finding> {
     let mut refusals = Vec::new();
     let repairs = clones::read(view);
     if repairs.is_empty() {
@@ -24,7 +24,7 @@ pub(super) fn refusals(view: &View<'_>) -> Vec<Finding> {
 }
 
 /// Why skep cannot work with a host.
-fn unsupported(view: &View<'_>, node: &NodeName, host: &Host) -> Vec<Finding> {
+fn unsupported(view: &ClusterView<'_>, node: &NodeName, host: &Host) -> Vec<Finding> {
     let refusal = |(cause, help): (String, String)| Finding::of(node, format!("{node} {cause}"), help);
     let unfit = unfit(host).into_iter().map(|(cause, help)| (cause, help.to_owned()));
     let snap = obstacles::snap(host).map(|problem| (problem.message, problem.help));

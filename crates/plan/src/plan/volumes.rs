@@ -11,7 +11,7 @@ use skep_inventory::model::NodeName;
 
 use super::in_turn::while_drained;
 use super::{Action, PhaseName, Plan, Step};
-use crate::cluster::{Finding, View};
+use crate::cluster::{ClusterView, Finding};
 
 /// A change of a node's volumes or volume plugins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,7 +103,7 @@ pub enum OldVolume {
 }
 
 /// Removes volumes with old options. Nodes whose containers use them are drained, one after another.
-pub fn recreate(view: &View<'_>, old: &BTreeMap<NodeName, BTreeMap<String, OldVolume>>) -> Plan {
+pub fn recreate(view: &ClusterView<'_>, old: &BTreeMap<NodeName, BTreeMap<String, OldVolume>>) -> Plan {
     let (mut problems, mut changes) = (Vec::new(), Vec::new());
     for (node, volumes) in old {
         let of = |wanted: &OldVolume| {
@@ -126,13 +126,13 @@ pub fn recreate(view: &View<'_>, old: &BTreeMap<NodeName, BTreeMap<String, OldVo
 }
 
 /// Plans changes of plugins. Nodes that have a plugin already are drained while it is replaced.
-pub fn plugins(view: &View<'_>, changes: Vec<(NodeName, VolumeAction)>) -> Plan {
+pub fn plugins(view: &ClusterView<'_>, changes: Vec<(NodeName, VolumeAction)>) -> Plan {
     let changes = changes.into_iter().map(|(node, action)| (action.disturbs(), node, action));
     arranged(view, changes.collect())
 }
 
 /// First the nodes whose tasks notice nothing, all at once. Then the others, one after another.
-fn arranged(view: &View<'_>, changes: Vec<(bool, NodeName, VolumeAction)>) -> Plan {
+fn arranged(view: &ClusterView<'_>, changes: Vec<(bool, NodeName, VolumeAction)>) -> Plan {
     let membership = view.membership();
     let disturbed: BTreeSet<NodeName> =
         changes.iter().filter(|(disturbs, ..)| *disturbs).map(|(_, node, _)| node.clone()).collect();

@@ -4,7 +4,7 @@ use skep_base::words::list;
 use skep_inventory::model::NodeName;
 
 use super::grouped;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 
 /// The architectures of kernels, each with dpkg's name for it.
 const KERNELS: &[(&str, &str)] = &[("aarch64", "arm64"), ("x86_64", "amd64")];
@@ -22,7 +22,7 @@ pub fn mixed(host: &Host) -> Option<(&str, &str)> {
 
 /// Warns of nodes that report a wrong architecture to the swarm. Their kernel has 64 bits, but their packages have 32
 /// bits, and so does the engine. Some images for Raspberry Pis are like this.
-pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     let groups = grouped(view.hosts.iter().filter_map(|(name, host)| Some((mixed(host)?, name.clone()))));
     let finding = |((kernel, packages), nodes): ((&str, &str), Vec<NodeName>)| {
         let effect =

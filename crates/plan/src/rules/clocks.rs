@@ -7,7 +7,7 @@ use skep_agent::resource::Kind;
 use skep_agent::resource::clock::{Change, Clock, Moment};
 use skep_inventory::model::NodeName;
 
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 
 /// How far clocks may be apart. Joins and TLS only fail with a much larger difference, but logs are hard to compare
 /// with a much smaller one.
@@ -19,7 +19,7 @@ const IMAGES_DATE_MS: i64 = 24 * 3600 * 1000;
 
 /// The change that sets a host's clock. None if a time service keeps the clock, if the clock is not far enough behind,
 /// or if synchronised nodes contradict the clock of this computer.
-pub(crate) fn set_right(host: &Host, view: &View<'_>) -> Option<Change> {
+pub(crate) fn set_right(host: &Host, view: &ClusterView<'_>) -> Option<Change> {
     let clock = &host.facts.clock;
     // The host's own facts are checked first: the other hosts hardly ever matter.
     if clock.synchronised || clock.boot_ms == 0 || host.clock_offset_ms > -IMAGES_DATE_MS {
@@ -36,7 +36,7 @@ pub(crate) fn set_right(host: &Host, view: &View<'_>) -> Option<Change> {
 }
 
 /// Refuses clocks that are still too far apart after the planned changes.
-pub(crate) fn refusals(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn refusals(view: &ClusterView<'_>) -> Vec<Finding> {
     let offsets = view.hosts.iter().map(|(node, host)| {
         let offset = if set_right(host, view).is_some() { 0 } else { host.clock_offset_ms };
         (node.clone(), offset)
@@ -56,7 +56,7 @@ pub fn finding(node: NodeName, lead: i64) -> Finding {
 }
 
 /// How far each node's clock is ahead of their median, in milliseconds.
-pub fn leads(view: &View<'_>) -> BTreeMap<NodeName, i64> {
+pub fn leads(view: &ClusterView<'_>) -> BTreeMap<NodeName, i64> {
     apart(view.hosts.iter().map(|(node, host)| (node.clone(), host.clock_offset_ms)).collect())
 }
 
@@ -69,7 +69,7 @@ fn apart(mut offsets: BTreeMap<NodeName, i64>) -> BTreeMap<NodeName, i64> {
 
 /// How far the median of the nodes' clocks is ahead of this computer's clock, in milliseconds. None if there are no
 /// nodes.
-pub fn offset(view: &View<'_>) -> Option<i64> {
+pub fn offset(view: &ClusterView<'_>) -> Option<i64> {
     median(view.hosts.values().map(|host| host.clock_offset_ms))
 }
 

@@ -7,7 +7,7 @@ use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_inventory::sharing::{mounts, served};
 
 use super::grouped;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 
 /// What a kernel without IPVS costs.
 pub const NO_IP_VS: &str = "virtual IPs of services and the routing mesh do not work";
@@ -37,7 +37,7 @@ fn lacks(facts: &Facts, option: &str) -> bool {
 }
 
 /// Reports nodes whose kernel lacks options for the NFS shares in the inventory.
-pub(crate) fn nfs_problems(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn nfs_problems(view: &ClusterView<'_>) -> Vec<Finding> {
     let help = "boot a kernel with NFS (Debian's and Armbian's have it), or remove the node from `shares`";
     lacking(view, "skep does not set up NFS there", help, |node, host| {
         missing_nfs(view.inventory, node, &host.facts)
@@ -45,7 +45,7 @@ pub(crate) fn nfs_problems(view: &View<'_>) -> Vec<Finding> {
 }
 
 /// Warns of features of a swarm that the nodes' kernels do not support.
-pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     let about = |option: &'static str, lost: &str, help: &str| {
         lacking(view, lost, help, |_, host| Vec::from_iter(lacks(&host.facts, option).then_some(option)))
     };
@@ -59,7 +59,7 @@ pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
 
 /// One finding for all nodes whose kernels lack the same options.
 fn lacking(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     lost: &str,
     help: &str,
     missing: impl Fn(&Node, &Host) -> Vec<&'static str>,

@@ -4,14 +4,14 @@ use std::net::IpAddr;
 
 use skep_inventory::model::Node;
 
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 
 /// One warning for each moved node, with the line of the inventory to change.
-pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     view.seen().filter_map(|(node, host)| warning(view, node, host)).collect()
 }
 
-fn warning(view: &View<'_>, node: &Node, host: &Host) -> Option<Finding> {
+fn warning(view: &ClusterView<'_>, node: &Node, host: &Host) -> Option<Finding> {
     let (mac, wanted) = (node.mac.as_ref()?, node.address.parse::<IpAddr>().ok()?);
     let interfaces = &host.facts.network;
     let own = interfaces.iter().find(|interface| interface.mac == *mac)?;

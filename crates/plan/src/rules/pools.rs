@@ -12,7 +12,7 @@ use skep_base::words::list;
 use skep_inventory::model::{NodeName, Swarm};
 
 use crate::cluster::advertise::is_containers;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::rules::engine_options::{self, Options};
 
 /// The option of the engine that names its pools.
@@ -44,7 +44,7 @@ pub enum Trouble {
 }
 
 /// Warns of problems with the pools, before anything is changed.
-pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     let mut warnings: Vec<Finding> = Vec::new();
     for (node, host) in view.seen() {
         let trouble = of_engine(view, &node.name, host).filter(|(what, _)| *what != Trouble::NoFurther);
@@ -59,7 +59,7 @@ pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
 }
 
 /// What is wrong with the pools of a host's engine.
-pub fn of_engine(view: &View<'_>, name: &NodeName, host: &Host) -> Option<(Trouble, Finding)> {
+pub fn of_engine(view: &ClusterView<'_>, name: &NodeName, host: &Host) -> Option<(Trouble, Finding)> {
     let options = engine_options::all(view.inventory, host);
     let (pools, written) = pools(&options);
     let has = |bridge: &str| host.facts.network.iter().any(|interface| interface.name == bridge);
@@ -110,7 +110,7 @@ pub fn of_engine(view: &View<'_>, name: &NodeName, host: &Host) -> Option<(Troub
 
 /// What is wrong with the pool of a swarm that does not exist yet. Of Docker's large default pool, only the first 256
 /// networks are checked, because few swarms have more overlay networks.
-fn of_swarm(view: &View<'_>) -> Option<Finding> {
+fn of_swarm(view: &ClusterView<'_>) -> Option<Finding> {
     let wanted = &view.inventory.swarm;
     if view.membership().ours.is_some() {
         return None;
@@ -200,7 +200,7 @@ fn net(route: &Route) -> Option<IpNet> {
 }
 
 /// All networks and addresses that are in use on any host, and the addresses of all nodes.
-fn taken(view: &View<'_>) -> Taken {
+fn taken(view: &ClusterView<'_>) -> Taken {
     let mut taken = Taken::default();
     for facts in view.hosts.values().map(|host| &host.facts) {
         taken.extend(facts.routes().iter().filter(|route| !is_catch_all(route)).filter_map(net));
@@ -217,7 +217,7 @@ fn taken(view: &View<'_>) -> Taken {
 }
 
 /// A pool for `purpose` that no host uses, and that does not overlap the pool for the other purpose.
-pub fn propose(view: &View<'_>, purpose: Purpose) -> Option<Ipv4Net> {
+pub fn propose(view: &ClusterView<'_>, purpose: Purpose) -> Option<Ipv4Net> {
     let mut taken = taken(view);
     match purpose {
         Purpose::Bridges => {
@@ -239,7 +239,7 @@ pub fn propose(view: &View<'_>, purpose: Purpose) -> Option<Ipv4Net> {
 }
 
 /// The help that proposes a pool for the bridges of engines.
-pub fn engine_remedy(view: &View<'_>) -> String {
+pub fn engine_remedy(view: &ClusterView<'_>) -> String {
     let Some(pool) = propose(view, Purpose::Bridges) else { return none_free("the engine's bridges") };
     let first = Ipv4Addr::from(pool.network().to_bits() + 1);
     format!(
@@ -249,7 +249,7 @@ pub fn engine_remedy(view: &View<'_>) -> String {
 }
 
 /// The help that proposes a pool for the overlay networks of a new swarm.
-pub fn swarm_remedy(view: &View<'_>) -> String {
+pub fn swarm_remedy(view: &ClusterView<'_>) -> String {
     match propose(view, Purpose::Overlays) {
         Some(pool) => format!(
             "write `swarm: {{address_pool: [{pool}]}}` to the inventory before `skep up` makes the swarm: no \

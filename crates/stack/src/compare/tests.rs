@@ -1,15 +1,16 @@
 //! Tests which differences count as changes, and how they are shown.
 
+use serde_json::Value;
 use serde_json::json;
 
 use super::*;
 
-fn spec(task: &Value, rest: &Value) -> Value {
+fn spec(task: &Value, rest: &Value) -> Spec {
     let mut spec = json!({ "Name": "demo_web", "TaskTemplate": task });
     for (key, value) in rest.as_object().expect("a mapping") {
         spec[key] = value.clone();
     }
-    usual(Spec(&spec), &BTreeMap::from([("id1".to_owned(), "demo_apps".to_owned())]))
+    usual(&spec.into(), &BTreeMap::from([("id1".to_owned(), "demo_apps".to_owned())]))
 }
 
 #[test]
@@ -146,7 +147,7 @@ fn another_mode_means_another_service() {
 fn passwords_in_commands_are_not_shown() {
     let spec = |password: &str, port: &str| {
         let words = json!(["--requirepass", password, "--port", port]);
-        json!({ "TaskTemplate": { "ContainerSpec": { "Args": words, "Command": words, "Healthcheck": { "Test": words } } } })
+        json!({ "TaskTemplate": { "ContainerSpec": { "Args": words, "Command": words, "Healthcheck": { "Test": words } } } }).into()
     };
     let changes = compare_services(&spec("old", "1"), &spec("new one", "2"), &BTreeMap::new()).changes;
     let shown: Vec<_> = changes.iter().map(|change| change.after.as_deref()).collect();

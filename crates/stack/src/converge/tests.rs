@@ -1,20 +1,23 @@
 //! Tests the state that follows from the services and tasks that a manager reports.
 
+use serde_json::Value;
 use serde_json::json;
+use skep_docker::SwarmSnapshot;
 
 use super::*;
+use crate::health::Assessment;
 use crate::tasks::without_passwords;
 
 /// A swarm with one service, at second 1000. n1 is up, and n2 is down.
-fn swarm(replicas: u64, update: &str, tasks: &[Value]) -> Observed {
+fn swarm(replicas: u64, update: &str, tasks: &[Value]) -> SwarmSnapshot {
     let node = |id, state| json!({"ID": id, "Spec": {"Availability": "active"}, "Status": {"State": state}, "Description": {"Hostname": id}});
     let spec = json!({"Mode": {"Replicated": {"Replicas": replicas}}, "TaskTemplate": {}});
-    Observed {
-        services: vec![json!({"Spec": spec, "UpdateStatus": {"State": update}})],
-        nodes: vec![node("n1", "ready"), node("n2", "down")],
-        tasks: tasks.to_vec(),
+    SwarmSnapshot {
+        services: vec![json!({"Spec": spec, "UpdateStatus": {"State": update}}).into()],
+        members: vec![node("n1", "ready").into(), node("n2", "down").into()],
+        tasks: skep_docker::read_all(tasks.to_vec()),
         at: jiff::Timestamp::from_second(1000).unwrap(),
-        ..Observed::default()
+        ..SwarmSnapshot::default()
     }
 }
 
@@ -39,15 +42,15 @@ fn old(slot: u64) -> Value {
     with(task(0, slot, "running"), "Spec", json!({"ForceUpdate": 9}))
 }
 
-fn restarting(mut swarm: Observed, policy: &Value) -> Observed {
-    swarm.services[0]["Spec"]["TaskTemplate"]["RestartPolicy"] = policy.clone();
-    swarm.tasks.iter_mut().for_each(|task| task["Spec"]["RestartPolicy"] = policy.clone());
+fn restarting(mut swarm: SwarmSnapshot, policy: &Value) -> SwarmSnapshot {
+    swarm.services[0].edit(|json| json["Spec"]["TaskTemplate"]["RestartPolicy"] = policy.clone());
+    swarm.tasks.iter_mut().for_each(|task| task.edit(|json| json["Spec"]["RestartPolicy"] = policy.clone()));
     swarm
 }
 
 /// Looks at each of these at its second. Returns the last state as text.
-fn watched(sent: Sent, looks: &[(u64, &Observed)]) -> String {
-    let mut watcher = ServiceWatcher::new(looks[0].1.services[0]["Spec"].clone(), sent);
+fn watched(sent: Sent, looks: &[(u64, &SwarmSnapshot)]) -> String {
+    let mut watcher = ServiceWatcher::new(looks[0].1.services[0].json()["Spec"].clone().into(), sent);
     let states: Vec<_> = looks
         .iter()
         .map(|(at, seen)| watcher.look(&seen.services[0], seen, Duration::from_secs(*at)))
@@ -60,8 +63,8 @@ fn watched(sent: Sent, looks: &[(u64, &Observed)]) -> String {
     }
 }
 
-fn health(seen: &Observed) -> (Condition, String) {
-    let health = ServiceHealth::of(&seen.services[0], seen);
+fn health(seen: &SwarmSnapshot) -> (Condition, String) {
+    let health = Assessment::of(&seen.services[0], seen).health;
     (health.condition, health.summary())
 }
 
@@ -98,10 +101,9 @@ fn a_task_that_the_scheduler_has_forgotten_needs_a_restart() {
         pending["Status"]["Err"] =
             format!("no suitable node ({unavailable} not available for new tasks)").into();
         let seen = swarm(1, "", &[pending]);
-        let mut health = ServiceHealth::of(&seen.services[0], &seen);
-        assert_eq!(health.help().contains("stack restart"), is_forgotten);
-        health.reason += "; n3 went down";
-        assert_eq!(health.help().contains("stack restart"), is_forgotten);
+        let finding = Assessment::of(&seen.services[0], &seen).finding().unwrap();
+        assert_eq!(finding.help().contains("stack restart"), is_forgotten);
+        assert_eq!(finding.next.is_some(), is_forgotten);
     }
 }
 
@@ -175,8 +177,8 @@ fn failures_end_the_wait_with_their_first_cause() {
 fn a_task_without_a_node_names_the_constraint_that_none_meets() {
     let mut seen = swarm(1, "", &[task(1, 1, "pending")]);
     let placement = json!({"Constraints": ["node.labels.skep.node == old"]});
-    seen.services[0]["Spec"]["TaskTemplate"]["Placement"] = placement.clone();
-    seen.tasks[0]["Spec"]["Placement"] = placement;
+    seen.services[0].edit(|json| json["Spec"]["TaskTemplate"]["Placement"] = placement.clone());
+    seen.tasks[0].edit(|json| json["Spec"]["Placement"] = placement);
     assert_eq!(
         health(&seen).1,
         "0/1 running: no suitable node; no node meets `node.labels.skep.node == old`"
@@ -210,8 +212,8 @@ fn what_ends_by_itself_is_finished() {
         let tasks = [(0, 4, "complete"), (1, 4, state), (1, 3, "complete")];
         let mut job =
             swarm(0, "", &tasks.map(|(slot, run, state)| with(task(1, slot, state), "JobIteration", run)));
-        job.services[0]["Spec"]["Mode"] = json!({"ReplicatedJob": {"TotalCompletions": 2}});
-        job.services[0]["JobStatus"]["JobIteration"] = 4.into();
+        job.services[0].edit(|json| json["Spec"]["Mode"] = json!({"ReplicatedJob": {"TotalCompletions": 2}}));
+        job.services[0].edit(|json| json["JobStatus"]["JobIteration"] = 4.into());
         assert_eq!(health(&job).0, condition);
     }
 }
@@ -219,9 +221,11 @@ fn what_ends_by_itself_is_finished() {
 #[test]
 fn a_global_service_needs_the_nodes_that_can_run_it() {
     let mut seen = swarm(0, "", &[task(1, 0, "running"), with(task(2, 0, "running"), "NodeID", "n2")]);
-    seen.services[0]["Spec"]["Mode"] = json!({"Global": {}});
+    seen.services[0].edit(|json| json["Spec"]["Mode"] = json!({"Global": {}}));
     assert_eq!(watched(Sent::Nothing, &[(0, &seen)]), "1/1 running; n2 went down");
-    seen.services[0]["Spec"]["TaskTemplate"]["Placement"] = json!({"Platforms": [{"Architecture": "s390x"}]});
+    seen.services[0].edit(|json| {
+        json["Spec"]["TaskTemplate"]["Placement"] = json!({"Platforms": [{"Architecture": "s390x"}]})
+    });
     assert_eq!(health(&seen).1, "0/0 running");
 }
 
@@ -246,7 +250,7 @@ fn passwords_of_mounts_are_never_told() {
 fn old_tasks_count_as_running_but_not_as_progress() {
     let seen = swarm(2, "updating", &[old(1), old(2), task(1, 1, "starting")]);
     assert_eq!(health(&seen), (Condition::Starting, "2/2 running: old tasks are being replaced".into()));
-    let mut watcher = ServiceWatcher::new(seen.services[0]["Spec"].clone(), Sent::NewTasks);
+    let mut watcher = ServiceWatcher::new(seen.services[0].json()["Spec"].clone().into(), Sent::NewTasks);
     let state = watcher.look(&seen.services[0], &seen, Duration::ZERO);
     assert!(matches!(state, State::Underway(ServiceHealth { running: 0, .. })), "{state:?}");
     let stuck = swarm(2, "updating", &[old(1), old(2), task(1, 1, "pending")]);
@@ -257,14 +261,14 @@ fn old_tasks_count_as_running_but_not_as_progress() {
 fn the_only_node_of_a_task_is_named_if_it_is_drained_or_down() {
     let mut seen = swarm(1, "", &[task(1, 1, "pending")]);
     assert_eq!(health(&seen).1, "0/1 running: no suitable node");
-    seen.nodes[0]["Spec"]["Availability"] = "drain".into();
+    seen.members[0].edit(|json| json["Spec"]["Availability"] = "drain".into());
     assert_eq!(
         health(&seen).1,
         "0/1 running: no suitable node; n1 takes no tasks until `skep node activate n1`"
     );
-    assert_eq!(ServiceHealth::of_all(&seen)[0].help(), "run `skep node activate n1`");
-    seen.nodes[0]["Status"]["State"] = "down".into();
-    seen.tasks[0]["NodeID"] = Value::Null;
+    assert_eq!(Assessment::of_all(&seen)[0].finding().unwrap().help(), "run `skep node activate n1`");
+    seen.members[0].edit(|json| json["Status"]["State"] = "down".into());
+    seen.tasks[0].edit(|json| json["NodeID"] = Value::Null);
     assert_eq!(health(&seen).1, "0/1 running: no suitable node; n1 is down");
 }
 
@@ -273,7 +277,9 @@ fn a_rollback_is_seen_also_if_a_busy_swarm_ends_it_as_an_update() {
     let failed = with(task(900, 1, "failed"), "Spec", json!({"ForceUpdate": 9}));
     for (began, is_seen) in [(905, true), (990, false)] {
         let mut seen = swarm(1, "completed", &[failed.clone(), task(began, 1, "running")]);
-        seen.services[0]["UpdateStatus"]["StartedAt"] = json!(jiff::Timestamp::from_second(began).unwrap());
+        seen.services[0].edit(|json| {
+            json["UpdateStatus"]["StartedAt"] = json!(jiff::Timestamp::from_second(began).unwrap())
+        });
         let troubles = crate::troubles::Troubles::of(&seen.services[0], &seen);
         assert_eq!(troubles.rolled_back.is_some(), is_seen);
     }
@@ -306,7 +312,9 @@ fn a_rollback_without_a_failure_is_seen_unless_somebody_asked_for_it() {
     let new = with(task(900, 1, "shutdown"), "Spec", json!({"ForceUpdate": 9}));
     for (began, why) in [(899, Some("a new task ended early")), (909, None)] {
         let mut seen = swarm(1, "rollback_completed", &[new.clone(), task(910, 1, "running")]);
-        seen.services[0]["UpdateStatus"]["StartedAt"] = json!(jiff::Timestamp::from_second(began).unwrap());
+        seen.services[0].edit(|json| {
+            json["UpdateStatus"]["StartedAt"] = json!(jiff::Timestamp::from_second(began).unwrap())
+        });
         let troubles = crate::troubles::Troubles::of(&seen.services[0], &seen);
         assert_eq!(troubles.rolled_back.map(|(_, why)| why).as_deref(), why);
     }
@@ -340,10 +348,10 @@ fn a_task_runs_after_its_engine_has_stopped_the_two_before_it() {
 #[test]
 fn a_task_in_an_unallocated_network_has_failed() {
     let mut seen = swarm(1, "", &[task(999, 1, "new")]);
-    seen.tasks[0]["Spec"] = json!({"Networks": [{"Target": "n"}]});
-    seen.services[0]["Spec"]["TaskTemplate"] = seen.tasks[0]["Spec"].clone();
+    seen.tasks[0].edit(|json| json["Spec"] = json!({"Networks": [{"Target": "n"}]}));
+    seen.services[0].edit(|json| json["Spec"]["TaskTemplate"] = seen.tasks[0].json()["Spec"].clone());
     assert_eq!(health(&seen).0, Condition::Starting);
-    seen.networks.push(json!({"Id": "n", "Name": "six", "Scope": "swarm", "Driver": "", "IPAM": {"Driver": "", "Config": null}}));
+    seen.networks.push(json!({"Id": "n", "Name": "six", "Scope": "swarm", "Driver": "", "IPAM": {"Driver": "", "Config": null}}).into());
     assert_eq!(health(&seen).0, Condition::Failed);
     let end = watched(Sent::NewTasks, &[(0, &seen), (10, &seen)]);
     assert!(end.starts_with("failed: the swarm cannot allocate the network `six`"), "{end}");
@@ -357,4 +365,11 @@ fn a_lost_node_is_not_blamed_for_a_program_that_ends_by_itself() {
     let crashes =
         swarm(1, "", &[lost, task(980, 1, "failed"), task(985, 1, "failed"), task(990, 1, "starting")]);
     assert_eq!(health(&crashes).1, "0/1 running: non-zero exit (3)");
+}
+
+#[test]
+fn an_update_does_not_go_on_between_two_rejected_tasks() {
+    let rejected = with(task(1, 1, "rejected"), "DesiredState", "shutdown");
+    let seen = swarm(2, "paused", &[old(2), rejected]);
+    assert_eq!(watched(Sent::Nothing, &[(0, &seen), (5, &seen)]), "underway");
 }

@@ -27,6 +27,11 @@ pub struct Network {
 }
 
 impl Network {
+    /// What to create. None if it is external.
+    pub fn wanted(&self) -> Option<skep_docker::Network> {
+        self.spec.clone().map(skep_docker::Network::from)
+    }
+
     /// Whether every node has this network without a swarm.
     pub fn is_of_the_node(&self) -> bool {
         OF_THE_NODE.contains(&self.name.as_str())

@@ -58,10 +58,8 @@ fn refuse(service: Section<'_>, key: &str, message: &str, help: &str) {
 /// Reports ports that two services of the stack publish.
 pub(super) fn shared_ports(services: &[super::Service], top: Section<'_>) {
     for (position, service) in services.iter().enumerate() {
-        for port in Spec(&service.spec).ports() {
-            if let Some(owner) =
-                services[..position].iter().find(|other| port.conflicts_with(Spec(&other.spec)))
-            {
+        for port in service.spec().ports() {
+            if let Some(owner) = services[..position].iter().find(|other| port.conflicts_with(other.spec())) {
                 let message = format!("port {port} is used by {}", owner.name);
                 top.refuse(&service.place, message, "publish another port, such as `8081:80`");
             }
@@ -99,10 +97,10 @@ fn numbers(spec: &Value, service: Section<'_>) {
 }
 
 fn deployment(spec: &Value, service: Section<'_>) {
-    if crate::tasks::is_job(spec) && !spec["UpdateConfig"].is_null() {
+    if Spec::of(spec).is_job() && !spec["UpdateConfig"].is_null() {
         refuse(service, "deploy.update_config", "a job cannot have `update_config`", "remove it");
     }
-    for text in placement::invalid_constraints(Spec(spec)) {
+    for text in placement::invalid_constraints(Spec::of(spec)) {
         let help = "write `node.role == manager`, with `==` or `!=`, and without quotes around the value";
         refuse(service, "deploy.placement.constraints", &format!("`{text}` is not a constraint"), help);
     }
@@ -110,7 +108,7 @@ fn deployment(spec: &Value, service: Section<'_>) {
 
 fn published(spec: &Value, service: Section<'_>) {
     if spec["EndpointSpec"]["Mode"] == "dnsrr"
-        && let Some(port) = Spec(spec).ports().find(|port| !port.on_host)
+        && let Some(port) = Spec::of(spec).ports().find(|port| !port.on_host)
     {
         let help = &format!(
             "in this file, write the port as `{{target: {}, published: {}, protocol: {}, mode: host}}`, in the place of any earlier number; or remove `endpoint_mode`",
@@ -119,7 +117,7 @@ fn published(spec: &Value, service: Section<'_>) {
         refuse(service, "deploy.endpoint_mode", "with `dnsrr`, ports cannot be published on all nodes", help);
     }
     let mut seen = BTreeSet::new();
-    for port in Spec(spec).ports().filter(|port| port.is_fixed() && !seen.insert(port.to_string())) {
+    for port in Spec::of(spec).ports().filter(|port| port.is_fixed() && !seen.insert(port.to_string())) {
         refuse(
             service,
             "ports",
@@ -130,7 +128,7 @@ fn published(spec: &Value, service: Section<'_>) {
 }
 
 fn placeholders(spec: &Value, service: Section<'_>) {
-    let in_mounts = Spec(spec).mounts().map(|mount| mount.0).flat_map(|mount| {
+    let in_mounts = Spec::of(spec).mounts().map(|mount| mount.0).flat_map(|mount| {
         let volume = &mount["VolumeOptions"];
         let maps =
             [&volume["Labels"], &volume["DriverConfig"]["Options"]].into_iter().filter_map(Value::as_object);

@@ -31,6 +31,17 @@ pub struct Service {
     pub place: Location,
 }
 
+impl Service {
+    /// Its specification.
+    pub fn spec(&self) -> &skep_docker::Spec {
+        skep_docker::Spec::of(&self.spec)
+    }
+
+    pub(crate) fn spec_mut(&mut self) -> &mut skep_docker::Spec {
+        skep_docker::Spec::of_mut(&mut self.spec)
+    }
+}
+
 /// Keys of a service that are converted.
 const CONVERTED: [&str; 40] = [
     "cap_add",

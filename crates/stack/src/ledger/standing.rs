@@ -9,14 +9,13 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_agent::resource::file::sha256;
-use skep_docker::{EditSpec, Service, Spec};
+use skep_docker::{Service, Spec, SwarmSnapshot};
 
 use super::Ledger;
 use crate::compare::{COMMIT, usual};
-use crate::health::ServiceHealth;
+use crate::health::Assessment;
 use crate::image::without_digest;
-use crate::plan::{Observed, of_stack};
-use crate::tasks::name;
+use crate::plan::of_stack;
 
 /// How a service, or a part of the inventory, stands to the last commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,14 +70,14 @@ impl fmt::Display for Standing {
 }
 
 /// A sum of a service. A restart or a newer image of its tag does not change it.
-pub fn fingerprint(service: Service<'_>) -> String {
+pub fn fingerprint(service: &Service) -> String {
     let running = service.spec();
     let names_digest = running.written_image().is_some_and(|image| image.contains('@'));
     let image = if names_digest { running.image().to_owned() } else { without_digest(running.image()) };
-    let mut spec = running.0.clone();
-    EditSpec(&mut spec).set_image(&image, Value::Null);
-    EditSpec(&mut spec).keep_forced_updates(Spec(&Value::Null));
-    sha256(usual(Spec(&spec), &BTreeMap::new()).to_string().as_bytes())[..16].to_owned()
+    let mut spec = running.clone();
+    spec.set_image(&image, Value::Null);
+    spec.keep_forced_updates(&Spec::default());
+    sha256(usual(&spec, &BTreeMap::new()).json().to_string().as_bytes())[..16].to_owned()
 }
 
 impl super::CommitRecord {
@@ -96,13 +95,14 @@ impl Ledger {
     }
 
     /// The services that were changed, made or removed since they were compared.
-    pub fn changed_since<'a>(&'a self, swarm: &'a Observed) -> impl Iterator<Item = &'a str> {
+    pub fn changed_since<'a>(&'a self, swarm: &'a SwarmSnapshot) -> impl Iterator<Item = &'a str> {
         let stacks = self.commit.iter().flat_map(|commit| &commit.compared).flatten();
         stacks.flat_map(move |(stack, services)| {
-            let changed = services
-                .iter()
-                .filter(|(own, record)| swarm.service(own).map(Service).map(fingerprint) != record.spec);
-            let new = of_stack(&swarm.services, stack).map(name).filter(|own| !services.contains_key(*own));
+            let changed =
+                services.iter().filter(|(own, record)| swarm.service(own).map(fingerprint) != record.spec);
+            let new = of_stack(&swarm.services, stack)
+                .map(Service::name)
+                .filter(|own| !services.contains_key(*own));
             changed.map(|(own, _)| own.as_str()).chain(new)
         })
     }
@@ -117,11 +117,11 @@ impl Ledger {
     }
 
     /// Whether a service has changed since it was compared, or has failed and runs by now, as after its node is back.
-    pub fn may_be_outdated(&self, swarm: &Observed) -> bool {
-        let has_recovered = |service: &Value| {
-            let (label, updated) = (Service(service).spec().labels().get(COMMIT), Service(service).updated());
+    pub fn may_be_outdated(&self, swarm: &SwarmSnapshot) -> bool {
+        let has_recovered = |service: &Service| {
+            let (label, updated) = (service.spec().labels().get(COMMIT), service.updated());
             self.commit.as_ref().is_some_and(|commit| label == Some(&commit.id) || updated > commit.at)
-                && ServiceHealth::of(service, swarm).is_well()
+                && Assessment::of(service, swarm).health.is_well()
         };
         let failed = self.records().filter(|(_, record)| record.standing == Standing::Failed);
         self.changed_since(swarm).next().is_some()
@@ -129,7 +129,7 @@ impl Ledger {
     }
 
     /// The services that are not as the last commit says. Empty during a deployment.
-    pub fn differences<'a>(&'a self, swarm: &'a Observed) -> BTreeMap<&'a str, Standing> {
+    pub fn differences<'a>(&'a self, swarm: &'a SwarmSnapshot) -> BTreeMap<&'a str, Standing> {
         let compared = self.commit.as_ref().and_then(|commit| commit.compared.as_ref());
         let Some(compared) = compared.filter(|_| self.lease.is_none()) else { return BTreeMap::new() };
         let recorded =
@@ -137,7 +137,7 @@ impl Ledger {
         let changed = self.changed_since(swarm).map(|service| (service, Standing::ChangedByHand));
         let left = self.stacks.iter().filter(|stack| !compared.contains_key(*stack));
         let left =
-            left.flat_map(|stack| of_stack(&swarm.services, stack)).map(|one| (name(one), Standing::Left));
+            left.flat_map(|stack| of_stack(&swarm.services, stack)).map(|one| (one.name(), Standing::Left));
         let mut all = BTreeMap::new();
         all.extend(recorded.chain(changed).chain(left));
         all.retain(|_, standing| *standing != Standing::AsCommitted);
@@ -145,7 +145,7 @@ impl Ledger {
     }
 
     /// What has become of the last commit, and whether it is what runs.
-    pub fn outcome(&self, swarm: &Observed) -> Option<(&'static str, bool)> {
+    pub fn outcome(&self, swarm: &SwarmSnapshot) -> Option<(&'static str, bool)> {
         let commit = self.commit.as_ref()?;
         let differs = self.differences(swarm).values().any(|standing| *standing != Standing::Left);
         Some(match () {
@@ -172,7 +172,7 @@ mod tests {
     #[test]
     fn a_result_holds_only_for_the_service_that_was_compared() {
         let record = |name: &str| {
-            let spec = Some(fingerprint(Service(&service(name, "app:1@sha256:1", 0))));
+            let spec = Some(fingerprint(&service(name, "app:1@sha256:1", 0).into()));
             (name.to_owned(), ServiceRecord { standing: Standing::AsCommitted, spec, failed_in: None })
         };
         let compared = Some([("web".to_owned(), ["web_a", "web_b", "web_c"].map(record).into())].into());
@@ -187,7 +187,10 @@ mod tests {
             service("old_a", "app:1", 0),
             service("own_a", "app:1", 0),
         ];
-        let (swarm, by_hand) = (Observed { services, ..Observed::default() }, Standing::ChangedByHand);
+        let (swarm, by_hand) = (
+            SwarmSnapshot { services: skep_docker::read_all(services), ..SwarmSnapshot::default() },
+            Standing::ChangedByHand,
+        );
         assert_eq!(
             Vec::from_iter(ledger.differences(&swarm)),
             [("old_a", Standing::Left), ("web_b", by_hand), ("web_c", by_hand), ("web_d", by_hand)]

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use skep_agent::resource::TextChange;
+use skep_base::words::list;
 use skep_inventory::model::NodeName;
 use skep_inventory::yaml::joined;
 use skep_plan::cluster::Finding;
@@ -130,28 +131,8 @@ impl StackPlan {
 
     /// Makes one finding of those that differ only in their service.
     pub fn join_findings(&mut self) {
-        let services = &self.services;
-        let split = |finding: Finding| match finding.message.split_once(": ") {
-            Some((name, rest)) if services.iter().any(|service| service.name == name) => {
-                (vec![name.to_owned()], advice(rest, finding.help()))
-            }
-            _ => (Vec::new(), finding),
-        };
-        let whole = |(mut names, finding): (Vec<String>, Finding)| {
-            names.dedup();
-            if names.is_empty() {
-                finding
-            } else {
-                advice(format!("{}: {}", skep_base::words::list(&names), finding.message), finding.help())
-            }
-        };
         for findings in [&mut self.warnings, &mut self.problems] {
-            let groups = joined(
-                findings.drain(..).map(split),
-                |(_, finding)| Some(finding.message.clone()),
-                |all, one| all.0.extend(one.0),
-            );
-            *findings = groups.into_iter().map(whole).collect();
+            *findings = joined_by_statement(std::mem::take(findings));
         }
     }
 
@@ -167,4 +148,24 @@ impl StackPlan {
             && self.services.iter().all(rests)
             && self.unsettled.iter().all(|health| health.condition != Condition::Stopped)
     }
+}
+
+/// `web_app and web_db: no node meets …` for two findings with that statement.
+fn joined_by_statement(findings: Vec<Finding>) -> Vec<Finding> {
+    let with_name = |finding: Finding| {
+        let names = Vec::from_iter(finding.service.iter().map(|service| service.name.clone()));
+        (names, finding)
+    };
+    let statement = |(_, finding): &(Vec<String>, Finding)| {
+        Some(finding.service.as_ref().map_or(&finding.message, |service| &service.statement).clone())
+    };
+    let groups = joined(findings.into_iter().map(with_name), statement, |all, one| all.0.extend(one.0));
+    let finding_of_all = |(mut names, first): (Vec<String>, Finding)| {
+        names.dedup();
+        match &first.service {
+            Some(service) => advice(format!("{}: {}", list(&names), service.statement), first.help()),
+            None => first,
+        }
+    };
+    groups.into_iter().map(finding_of_all).collect()
 }

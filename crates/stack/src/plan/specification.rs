@@ -2,37 +2,38 @@
 
 use serde_json::{Value, json};
 use skep_base::fetch::engine_help;
-use skep_docker::{ConfigKind, EditSpec, Spec};
+use skep_docker::{ConfigKind, Spec};
 use skep_plan::cluster::Finding;
 
-use super::{ImageSource, Images, Resolved, Versions, advice};
+use super::{ImageSource, Images, Resolved, Versions};
 use crate::convert::Service;
 use crate::image::{Image, has_image};
 
 /// The specification to send, with the digest of the image and the current versions of configs and secrets.
 pub(super) fn specification(
     service: &Service,
-    running: Option<&Value>,
+    running: Option<&skep_docker::Service>,
     images: &Images,
     versions: &Versions,
     warnings: &mut Vec<Finding>,
-) -> Value {
-    let (mut spec, running) =
-        (service.spec.clone(), running.map(|running| skep_docker::Service(running).spec()));
-    let mut edit = EditSpec(&mut spec);
+) -> Spec {
+    let mut spec = service.spec().clone();
+    let running = running.map(skep_docker::Service::spec);
     for kind in ConfigKind::ALL {
-        edit.rename_configs(kind, |name| Some(versions.get(&kind.key(name))?.name.clone()));
+        spec.rename_configs(kind, |name| Some(versions.get(&kind.key(name))?.name.clone()));
     }
     let (image, platforms) = image(service, running, images, warnings);
-    edit.set_image(&image, platforms);
-    running.into_iter().for_each(|running| edit.keep_forced_updates(running));
+    spec.set_image(&image, platforms);
+    if let Some(running) = running {
+        spec.keep_forced_updates(running);
+    }
     spec
 }
 
 /// The image with its digest, and its platforms. If the registry does not answer, the running image stays.
 fn image(
     service: &Service,
-    running: Option<Spec<'_>>,
+    running: Option<&Spec>,
     images: &Images,
     warnings: &mut Vec<Finding>,
 ) -> (String, Value) {
@@ -57,9 +58,8 @@ fn image(
                 Some(_) => "the running image stays",
                 None => "each node looks for the image itself, and nodes may find different versions",
             };
-            let message =
-                format!("{}: cannot look up the image `{}`, so {effect}: {why}", service.name, service.image);
-            warnings.push(advice(message, engine_help(why)));
+            let statement = format!("cannot look up the image `{}`, so {effect}: {why}", service.image);
+            warnings.push(Finding::of_service(&service.name, statement, engine_help(why)));
             (kept.map_or_else(|| image.familiar(), str::to_owned), runs_on())
         }
         None => match runs.filter(|_| same_name) {

@@ -3,6 +3,7 @@
 use jiff::tz::TimeZone;
 use skep_agent::mask::masked;
 use skep_base::words::{count, list, rough_time, shortened};
+use skep_plan::cluster::Cause;
 use skep_watch::{Look, Problem, ProblemKind, Subject};
 
 use super::cases::{Case, Change, News};
@@ -77,7 +78,7 @@ fn details(news: &News<'_>, times: String) -> Vec<String> {
     }
     lines.extend(remedy(&news.problems));
     // The way to bring back a service that waits for its data is not that of its node.
-    let waiting = news.effects.iter().filter(|effect| effect.finding.help().contains("`skep volume "));
+    let waiting = news.effects.iter().filter(|effect| effect.finding.cause == Cause::WaitsForData);
     lines.extend(
         waiting
             .take(MOST_NAMES)

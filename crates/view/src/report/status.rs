@@ -278,9 +278,11 @@ fn services(status: &Status) -> Table<'static> {
     for health in &status.services {
         let addresses = status.addresses.get(&health.service).map(|all| all.join(" ")).unwrap_or_default();
         // The reason of a failure stands below the table.
-        let state = health
-            .finding()
-            .map_or_else(|| health.summary(), |_| format!("{}/{} running", health.running, health.wanted));
+        let state = if health.needs_help() {
+            format!("{}/{} running", health.running, health.wanted)
+        } else {
+            health.summary()
+        };
         table.row(vec![
             Cell::new(&health.service, Tone::Strong),
             Cell::new(state, health.condition.into()),

@@ -175,7 +175,9 @@ pub(crate) fn troubled() -> Overview {
     status.usage.get_mut(&name(2)).unwrap().under_voltage = true;
     let (app, starting) = (&mut status.services[0], "preparing".to_owned());
     (app.condition, app.running, app.reason) = (Condition::Failed, 0, "non-zero exit (1)".into());
-    let crash = app.finding().unwrap();
+    let stack = app.stack.as_deref().unwrap();
+    let help = format!("see `skep stack ps {stack}` and `skep stack logs {}`", app.service);
+    let crash = Finding::of_service(&app.service, app.summary(), help);
     let web = &mut status.services[4];
     (web.condition, web.running, web.reason) = (Condition::Starting, 2, starting.clone());
     overview.nodes.get_mut(&name(3)).unwrap().tasks.clear();

@@ -4,12 +4,10 @@ use std::collections::BTreeSet;
 
 use skep_agent::backup::{Entry, Presence};
 use skep_base::words::typed_word;
-use skep_docker::Service;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
 use skep_stack::pins;
-use skep_stack::tasks::node_name;
 
 use super::{Restore, Route};
 use crate::catalog::only;
@@ -48,7 +46,7 @@ pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>
 fn lost_single(catalog: &Catalog, wanted: &Restore, volume: &str) -> Option<Result<Route, Finding>> {
     let (newest, _) = catalog.newest_backup(volume)?;
     let restoring = catalog.labelled(volume).into_iter().find(|(_, place)| *place == Place::Restoring);
-    let restoring = restoring.map(|(member, _)| NodeName::from(node_name(member)));
+    let restoring = restoring.map(|(member, _)| NodeName::from(member.name()));
     let home = restoring.clone().or_else(|| catalog.home(volume)).unwrap_or_else(|| newest.clone());
     let had_it = catalog
         .entry(&home, volume)
@@ -126,8 +124,7 @@ fn receiver(catalog: &Catalog, wanted: &Restore, volume: &str, home: &NodeName) 
 
 /// The other volumes that the services of a volume follow, if they are lost too.
 fn lost_with(catalog: &Catalog, Route { volume, on, .. }: &Route) -> Vec<Route> {
-    let followed =
-        catalog.services(volume).into_iter().flat_map(|service| pins::of(Service(service).spec().0));
+    let followed = catalog.services(volume).into_iter().flat_map(|service| pins::of(service.spec()));
     let route = |other: String| {
         let is_lost = matches!(catalog.whereabouts(&other), Whereabouts::InBackups | Whereabouts::Away(..));
         let of = source_of(catalog, &Restore::default(), &other, Some(on)).ok().filter(|_| is_lost)?;
@@ -141,7 +138,7 @@ fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Fin
     let on = match &wanted.on {
         Some(on) => Some(on.clone()),
         None => {
-            let mut nodes = catalog.current(volume);
+            let mut nodes = catalog.meant_nodes(volume);
             // The user who names a node that has the volume means its own copy.
             nodes =
                 wanted.of.iter().find(|of| nodes.contains(of)).map_or(nodes.clone(), |of| vec![of.clone()]);

@@ -313,7 +313,7 @@ impl Home {
             if let Some(place) = self.labels.get(node) {
                 member["Spec"]["Labels"]["skep.volume.data"] = place.to_string().into();
             }
-            catalog.swarm.nodes.push(member);
+            catalog.swarm.members.push(member.into());
             if *is_on {
                 let volume = files.map(|_| Volume { name: DATA.to_owned(), ..Volume::default() });
                 catalog.volumes.insert(node.as_str().into(), Vec::from_iter(volume));

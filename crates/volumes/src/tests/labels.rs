@@ -3,22 +3,21 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use skep_stack::convert::{Service, Stack};
-
 use super::*;
 use crate::copies::Measure;
 use crate::left_behind::{Departure, warnings};
 use crate::listing::{RowState, rows};
-use crate::{Start, StartWatch, first_label, ties};
+use crate::{Start, StartWatch, new_pins};
 
 /// The node that gets the label of `data`, or the problem.
 fn first(catalog: &Catalog) -> String {
-    let mut stack = Stack { services: vec![Service::default()], ..Stack::default() };
-    stack.services[0].spec = database().pinned().swarm.services[0]["Spec"].clone();
-    let names = |node| Some(catalog.volumes.get(node)?.iter().map(|volume| volume.name.clone()).collect());
-    let holders = catalog.states.keys().map(|node| (node.clone(), names(node))).collect();
-    let volumes = BTreeSet::from(["data".to_owned()]);
-    let (labels, problems) = first_label::choose(&volumes, &stack, &catalog.swarm, &holders);
+    let specs = [database().pinned().swarm.services[0].spec().clone()];
+    let silent: Vec<_> = catalog.states.keys().filter(|node| !catalog.answers(node)).cloned().collect();
+    // Only the names of the volumes are known.
+    let catalog =
+        Catalog { swarm: catalog.swarm.clone(), volumes: catalog.volumes.clone(), ..Catalog::default() };
+    let new_pins::NewPins { labels, problems, .. } =
+        new_pins::plan(&BTreeSet::from(["data".to_owned()]), &specs, &catalog, &silent);
     labels.into_iter().map(|label| label.node).chain(problems.into_iter().map(|it| it.message)).collect()
 }
 
@@ -47,10 +46,10 @@ fn empty_copies_need_no_choice_unless_the_volume_has_had_data() {
             catalog = catalog.has(node, "data");
             catalog.measures.insert((node.into(), "data".into()), Measure { files, ..Measure::default() });
         }
-        let specs = [database().pinned().swarm.services[0]["Spec"].clone()];
-        let ties = ties::plan(&BTreeSet::from(["data".to_owned()]), &specs, &catalog, &[]);
-        assert_eq!(ties.labels.len() + ties.problems.len(), 1);
-        ties.problems.len()
+        let specs = [database().pinned().swarm.services[0].spec().clone()];
+        let found = new_pins::plan(&BTreeSet::from(["data".to_owned()]), &specs, &catalog, &[]);
+        assert_eq!(found.labels.len() + found.problems.len(), 1);
+        found.problems.len()
     };
     assert_eq!(problems(swarm(), 0), 0);
     assert_eq!(problems(swarm(), 1), 1);
@@ -91,38 +90,39 @@ fn a_service_counts_as_back_once_one_task_has_run_for_a_while() {
     let (node, after) = ("n2".into(), Duration::from_secs);
     let mut watch = StartWatch::new("db", &node);
     let (none, mut runs) = (database().stopped().swarm, database().swarm);
-    runs.tasks[0]["Spec"] = runs.services[0]["Spec"]["TaskTemplate"].clone();
+    runs.tasks[0].edit(|task| task["Spec"] = runs.services[0].spec().template().0.clone());
     runs.at = jiff::Timestamp::MAX;
     let checking = Start::Waits("checking that it keeps running".to_owned());
     assert_eq!(watch.look(&none, after(0)), Start::Waits("no task".to_owned()));
     assert_eq!(watch.look(&none, after(5)), Start::NeedsRestart);
     assert_eq!(watch.look(&runs, after(6)), checking);
-    runs.tasks[0]["ID"] = "second".into();
+    runs.tasks[0].edit(|json| json["ID"] = "second".into());
     assert_eq!(watch.look(&runs, after(11)), checking);
     assert_eq!(watch.look(&runs, after(16)), Start::Runs);
 
     let mut slow = runs.clone();
-    slow.services[0]["Spec"]["UpdateConfig"]["Monitor"] = 60_000_000_000_u64.into();
+    slow.services[0].edit(|json| json["Spec"]["UpdateConfig"]["Monitor"] = 60_000_000_000_u64.into());
     let mut patient = StartWatch::new("db", &node);
     let states = [0, 59, 60].map(|at| patient.look(&slow, after(at)));
     assert_eq!(states, [checking.clone(), checking, Start::Runs], "`update_config.monitor` counts");
 
     let failed = |id| {
         let status = json!({"State": "failed", "Err": "no"});
-        json!({"ID": id, "ServiceID": "db", "NodeID": "n2", "Spec": runs.tasks[0]["Spec"], "Status": status})
+        json!({"ID": id, "ServiceID": "db", "NodeID": "n2", "Spec": runs.tasks[0].json()["Spec"], "Status": status})
     };
-    runs.tasks = ["a", "b", "c"].map(failed).into();
+    runs.tasks = ["a", "b", "c"].map(failed).map(Into::into).into();
     assert!(matches!(watch.look(&runs, after(20)), Start::Fails(_)));
 }
 
 #[test]
 fn a_stopped_update_whose_task_was_rejected_does_not_run() {
     let (node, mut swarm) = ("n2".into(), database().swarm);
-    swarm.services[0]["UpdateStatus"] = json!({"State": "paused"});
-    swarm.tasks[0]["Spec"] = swarm.services[0]["Spec"]["TaskTemplate"].clone();
-    swarm.tasks[0]["Status"] = json!({"State": "rejected", "Err": "bind source path does not exist"});
+    swarm.services[0].edit(|json| json["UpdateStatus"] = json!({"State": "paused"}));
+    swarm.tasks[0].edit(|task| task["Spec"] = swarm.services[0].spec().template().0.clone());
+    swarm.tasks[0]
+        .edit(|json| json["Status"] = json!({"State": "rejected", "Err": "bind source path does not exist"}));
     for desired in ["ready", "shutdown"] {
-        swarm.tasks[0]["DesiredState"] = desired.into();
+        swarm.tasks[0].edit(|json| json["DesiredState"] = desired.into());
         let mut watch = StartWatch::new("db", &node);
         let states = [0, 5, 10, 20].map(|at| watch.look(&swarm, Duration::from_secs(at)));
         assert!(!states.contains(&Start::Runs), "{desired}: {states:?}");

@@ -159,7 +159,7 @@ impl Life {
     fn advice(&self, repositories: Repositories) -> Option<String> {
         let catalog = self.home.catalog(repositories);
         Some(
-            help_for_waiting(skep_docker::Service(&catalog.swarm.services[0]), &catalog)
+            help_for_waiting(&catalog.swarm.services[0], &catalog)
                 .filter(|_| self.home.running().is_none())?
                 .1,
         )

@@ -28,11 +28,11 @@ fn a_move_that_was_killed_goes_on_from_the_valid_copy() {
 }
 
 #[test]
-fn a_move_to_the_same_node_only_ties_the_service_and_a_second_one_does_nothing() {
+fn a_move_to_the_same_node_only_pins_the_service_and_a_second_one_does_nothing() {
     assert_eq!(steps(&plan(&database(), &to("n2"))), "n2=here, pin db");
-    let tied = database().pinned().label("n2", "here");
-    assert_eq!(steps(&plan(&tied, &to("n2"))), "");
-    assert_eq!(steps(&plan(&tied.stopped(), &to("n2"))), "await db");
+    let pinned = database().pinned().label("n2", "here");
+    assert_eq!(steps(&plan(&pinned, &to("n2"))), "");
+    assert_eq!(steps(&plan(&pinned.stopped(), &to("n2"))), "await db");
 }
 
 #[test]

@@ -3,25 +3,22 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
 use skep_base::words::typed_word;
-use skep_docker::Service;
+use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{Finding, View};
-use skep_stack::local_files::{data_of, local_volumes, written_folders};
-use skep_stack::plan::Observed;
-use skep_stack::tasks::node_name;
+use skep_plan::cluster::{Cause, ClusterView, Finding};
+use skep_stack::local_files::{data_of, own_data};
 use skep_stack::{pins, replaces, twins};
-use skep_volumes::{Catalog, copies, folders, help_for_waiting, ties};
+use skep_volumes::{Catalog, copies, folders, help_for_waiting, new_pins};
 
 use super::LookInput;
 use crate::{Problem, ProblemKind, Subject};
 
 /// The volumes that should exist once and do not, each with the nodes that have it.
-pub fn doubled(view: &View<'_>, observed: &Observed) -> BTreeMap<String, Vec<NodeName>> {
-    let specs = || observed.services.iter().map(|service| Service(service).spec().0);
-    let names = specs().flat_map(|spec| local_volumes(spec).map(str::to_owned).chain(written_folders(spec)));
-    let (caches, names) = (ties::caches(specs(), view.inventory), BTreeSet::from_iter(names));
+pub fn doubled(view: &ClusterView<'_>, observed: &SwarmSnapshot) -> BTreeMap<String, Vec<NodeName>> {
+    let specs = || observed.services.iter().map(|service| service.spec());
+    let names = specs().flat_map(own_data);
+    let (caches, names) = (new_pins::caches(specs(), view.inventory), BTreeSet::from_iter(names));
     let holders = |volume: &str| {
         let usage = view.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.usage.as_ref()?)));
         Vec::from_iter(
@@ -39,32 +36,31 @@ pub fn doubled(view: &View<'_>, observed: &Observed) -> BTreeMap<String, Vec<Nod
 }
 
 /// Adds these problems, and gives those of waiting services their cause.
-pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: &Observed) {
+pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: &SwarmSnapshot) {
     let (view, now) = (input.view, input.at.as_second().unsigned_abs());
     let catalog = LazyCell::new(|| Catalog { swarm: observed.clone(), ..Catalog::of_view(view, 0, now) });
     for problem in
         problems.iter_mut().filter(|it| matches!(it.kind, ProblemKind::NoTask | ProblemKind::Crashes))
     {
         let Subject::Service(service) = &problem.subject else { continue };
-        let is_idle = |own: &&Value| !observed.tasks_of(own).any(|task| observed.runs(task));
-        let waits = observed
-            .service(service)
-            .filter(is_idle)
-            .and_then(|own| help_for_waiting(Service(own), &catalog));
-        if let Some((cause, help)) = waits {
-            (problem.finding.message, problem.finding.remedy) = (format!("{service}: {cause}"), vec![help]);
+        let is_idle = |own: &&Service| !observed.tasks_of(own).any(|task| observed.runs(task));
+        let waits = observed.service(service).filter(is_idle).and_then(|own| help_for_waiting(own, &catalog));
+        if let Some((statement, help)) = waits {
+            let Finding { nodes, severity, .. } = problem.finding.clone();
+            let finding = Finding::of_service(service, statement, help).caused_by(Cause::WaitsForData);
+            problem.finding = finding.about(nodes).counted_as(severity);
         }
     }
-    let specs = || observed.services.iter().map(|service| Service(service).spec().0);
+    let specs = || observed.services.iter().map(|service| service.spec());
     let doubled = doubled(view, observed).into_iter();
     let doubled = doubled
         .filter_map(|(volume, nodes)| copies::warning(&volume, &nodes, observed, &input.meter.measures, now));
-    let caches = ties::caches(specs(), view.inventory);
+    let caches = new_pins::caches(specs(), view.inventory);
     let loose = observed
         .services
         .iter()
         .filter(|_| view.inventory.backup.is_some())
-        .filter_map(|service| loose(Service(service), observed, &caches));
+        .filter_map(|service| loose(service, observed, &caches));
     for (spec, nodes) in replaces::in_place(observed) {
         let read = nodes.iter().filter_map(|node| Some((node, view.hosts.get(node)?.facts.usage.as_ref()?)));
         let rivals = read.flat_map(|(node, usage)| {
@@ -73,7 +69,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
         let subject = || Subject::Service(spec.name().to_owned());
         problems.extend(rivals.map(|finding| Problem::new(ProblemKind::TwoWriters, subject(), finding)));
     }
-    for service in observed.services.iter().map(Service) {
+    for service in observed.services.iter() {
         let subject = Subject::Service(service.name().to_owned());
         problems.extend(
             twins::running(service, observed).map(|it| Problem::new(ProblemKind::TwoWriters, subject, it)),
@@ -84,14 +80,12 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
 }
 
 /// A rollback and `docker stack deploy` take the constraint from a service.
-fn loose(service: Service<'_>, observed: &Observed, caches: &[String]) -> Option<Finding> {
-    let spec = Some(service.spec().0).filter(|spec| {
-        pins::is_single(skep_docker::Spec(spec)) && !pins::runs_anywhere(skep_docker::Spec(spec))
-    })?;
+fn loose(service: &Service, observed: &SwarmSnapshot, caches: &[String]) -> Option<Finding> {
+    let spec = Some(service.spec()).filter(|spec| pins::needs_its_files(spec))?;
     let mut free =
         data_of(spec).filter(|volume| !pins::of(spec).contains(volume) && !caches.contains(volume));
     let (node, volume) = free.find_map(|volume| {
-        Some((observed.nodes.iter().find(|node| pins::place(node, &volume).is_some())?, volume))
+        Some((observed.members.iter().find(|node| pins::place(node, &volume).is_some())?, volume))
     })?;
     let message = format!(
         "the service {} is not pinned to the data in {volume}, and may start without them",
@@ -100,6 +94,6 @@ fn loose(service: Service<'_>, observed: &Observed, caches: &[String]) -> Option
     Some(Finding::warning(message).remedy(format!(
         "run `skep volume use {} {}`",
         typed_word(&volume),
-        node_name(node)
+        node.name()
     )))
 }

@@ -4,7 +4,7 @@
 use skep_base::words::typed_word;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::certificate::Certificate;
-use skep_plan::cluster::{Finding, Host, Severity, View, causes, disk, hardware, volume_backups};
+use skep_plan::cluster::{ClusterView, Finding, Host, Severity, causes, disk, hardware, volume_backups};
 
 use super::LookInput;
 use crate::usage::NodeUsage;
@@ -70,7 +70,7 @@ fn frozen(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
 
 fn failed_disk(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
     let services = input.running.into_iter().flatten().flat_map(|swarm| &swarm.services);
-    let mounts = services.flat_map(|service| skep_docker::Service(service).spec().mounts());
+    let mounts = services.flat_map(|service| service.spec().mounts());
     let bound: Vec<_> = mounts.filter_map(|mount| Some(mount.path_of_node()?.into())).collect();
     let needed = hardware::needed_disks(input.view, name, input.view.hosts.get(name)?, &bound);
     let both = |one: Finding, other: Finding| Finding {
@@ -80,7 +80,7 @@ fn failed_disk(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
     needed.into_iter().filter_map(|disk| hardware::of_disk(name, disk)).reduce(both)
 }
 
-fn full_disk(view: &View<'_>, usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding)> {
+fn full_disk(view: &ClusterView<'_>, usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding)> {
     let (place, disk) = usage.disks.iter().enumerate().rev().max_by_key(|(_, disk)| disk.percent())?;
     let kind = match disk.percent() {
         FULL.. => ProblemKind::DiskFull,

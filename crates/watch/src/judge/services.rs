@@ -1,13 +1,12 @@
 //! The problems of services, and of their deployment by `skep serve`.
 
 use jiff::{SignedDuration, Timestamp};
-use skep_docker::Service;
+use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{Finding, View};
+use skep_plan::cluster::{ClusterView, Finding, Severity};
 use skep_plan::plan::serve::UNIT;
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_stack::ledger::{ImageState, Ledger, Standing};
-use skep_stack::plan::Observed;
 use skep_stack::troubles::Troubles;
 use skep_stack::writers::Writers;
 
@@ -23,11 +22,11 @@ const UNCHECKED: SignedDuration = SignedDuration::from_hours(1);
 const FAILURES: usize = 3;
 
 pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
-    let health = &troubles.health;
-    let warning =
-        |state: String| Finding::warning(format!("{}: {state}", health.service)).remedy(health.help());
+    let assessment = &troubles.assessment;
+    let health = &assessment.health;
+    let warning = |statement: String| assessment.finding_with(statement).counted_as(Severity::Warning);
     let is_late = health.running < health.wanted && now.duration_since(troubles.changed) > START;
-    let state = health.finding().or_else(|| is_late.then(|| warning(health.summary())));
+    let state = assessment.finding().or_else(|| is_late.then(|| warning(health.summary())));
     let rolled_back = troubles.rolled_back.as_ref().filter(|(at, _)| now.duration_since(*at) < ROLLBACK);
     let failures = troubles.failures.as_ref().filter(|(number, _)| *number >= FAILURES);
     let lost = troubles.lost_nodes.iter().map(|name| NodeName::from(name.as_str()));
@@ -44,7 +43,7 @@ pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
     found.into_iter().flatten().map(problem).collect()
 }
 
-pub(super) fn writers(service: Service<'_>, view: &View<'_>) -> Option<Problem> {
+pub(super) fn writers(service: &Service, view: &ClusterView<'_>) -> Option<Problem> {
     let finding = Writers::of(service.spec(), &view.inventory.shares)?.running();
     Some(Problem::new(ProblemKind::Differs, Subject::Service(service.name().to_owned()), finding))
 }
@@ -57,7 +56,7 @@ fn kind(health: &ServiceHealth) -> ProblemKind {
     }
 }
 
-pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger, now: Timestamp) -> Vec<Problem> {
+pub(super) fn of_serve(view: &ClusterView<'_>, ledger: &Ledger, now: Timestamp) -> Vec<Problem> {
     const AGAIN: &str = "`skep serve log` shows more; `skep serve now` tries again";
     let first_line = |text: &str| text.lines().next().unwrap_or_default().to_owned();
     let on = view.inventory.serve.iter().flat_map(|serve| &serve.policy.on);
@@ -92,13 +91,13 @@ pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger, now: Timestamp) -> Vec<
 }
 
 /// Adds what differs from the last commit. Takes out the rollbacks that a later commit has accepted.
-pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, swarm: &Observed) {
+pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, swarm: &SwarmSnapshot) {
     let Some(commit) = &ledger.commit else { return };
     let differences = ledger.differences(swarm);
     let is_accepted = |service: &str| {
         ledger.record(service).is_some_and(|record| record.standing == Standing::AsCommitted)
             && !differences.contains_key(service)
-            && swarm.service(service).is_some_and(|own| Service(own).updated() < commit.at)
+            && swarm.service(service).is_some_and(|own| own.updated() < commit.at)
     };
     problems.retain(|problem| {
         !matches!(&problem.subject, Subject::Service(own) if problem.kind == ProblemKind::RolledBack && is_accepted(own))

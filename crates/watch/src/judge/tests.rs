@@ -24,7 +24,7 @@ fn usage<'w>(world: &'w mut World, name: &str) -> &'w mut Usage {
     world.facts_mut(name).usage.as_mut().unwrap()
 }
 
-fn look_at(world: &World, running: Option<Observed>, ledger: &Ledger) -> Look {
+fn look_at(world: &World, running: Option<SwarmSnapshot>, ledger: &Ledger) -> Look {
     let (view, mut meter) = (world.view(), Meter::default());
     meter.read(view.hosts, ago(0));
     let off = view.inventory.nodes.iter().filter(|node| !view.hosts.contains_key(&node.name));
@@ -42,7 +42,7 @@ fn look_at(world: &World, running: Option<Observed>, ledger: &Ledger) -> Look {
 }
 
 fn look(world: &World) -> Look {
-    look_at(world, Some(Observed::default()), &Ledger::default())
+    look_at(world, Some(SwarmSnapshot::default()), &Ledger::default())
 }
 
 fn kinds(look: &Look) -> Vec<ProblemKind> {
@@ -66,12 +66,14 @@ fn service(replicas: u64, update: &str, tasks: &[(u64, &str, i64)]) -> Look {
     };
     let spec = json!({"Name": "web", "Mode": {"Replicated": {"Replicas": replicas}}, "TaskTemplate": {}});
     let changed = ago(tasks.iter().map(|(_, _, age)| *age).max().unwrap_or(9000));
-    let observed = Observed {
-        services: vec![json!({"Spec": spec, "UpdatedAt": changed, "UpdateStatus": {"State": update}})],
-        nodes: vec![json!({"ID": "n1", "Spec": {"Availability": "active"}, "Status": {"State": "ready"}})],
-        tasks: tasks.iter().map(task).collect(),
+    let observed = SwarmSnapshot {
+        services: vec![json!({"Spec": spec, "UpdatedAt": changed, "UpdateStatus": {"State": update}}).into()],
+        members: vec![
+            json!({"ID": "n1", "Spec": {"Availability": "active"}, "Status": {"State": "ready"}}).into(),
+        ],
+        tasks: tasks.iter().map(task).map(Into::into).collect(),
         at: ago(0),
-        ..Observed::default()
+        ..SwarmSnapshot::default()
     };
     look_at(&three(), Some(observed), &Ledger::default())
 }
@@ -203,7 +205,7 @@ fn a_certificate_is_a_problem_in_its_last_14_days() {
 fn what_serve_could_not_do_is_a_problem() {
     let ledger =
         Ledger { failure: Some("git: no route\n  help: plug it in".to_owned()), ..Ledger::default() };
-    let look = look_at(&three(), Some(Observed::default()), &ledger);
+    let look = look_at(&three(), Some(SwarmSnapshot::default()), &ledger);
     assert_eq!(kinds(&look), [DeployFailed]);
     assert_eq!(look.problems[0].finding.message, "`skep serve` cannot look for updates: git: no route");
     assert_eq!(look.problems[0].finding.help(), "plug it in; then `skep serve now`");
@@ -227,11 +229,11 @@ fn a_stack_of_the_inventory_without_services_is_named() {
 
 #[test]
 fn an_old_container_beside_its_service_is_found_in_the_facts_of_that_node() {
-    let observed = Observed {
-        services: vec![json!({"Spec": {"Name": "blog_db", "Labels": {"skep.replaces": "db=always"}}})],
-        nodes: vec![json!({"ID": "n1", "Spec": {"Labels": {"skep.node": "n1"}}})],
-        tasks: vec![json!({"NodeID": "n1", "DesiredState": "running"})],
-        ..Observed::default()
+    let observed = SwarmSnapshot {
+        services: vec![json!({"Spec": {"Name": "blog_db", "Labels": {"skep.replaces": "db=always"}}}).into()],
+        members: vec![json!({"ID": "n1", "Spec": {"Labels": {"skep.node": "n1"}}}).into()],
+        tasks: vec![json!({"NodeID": "n1", "DesiredState": "running"}).into()],
+        ..SwarmSnapshot::default()
     };
     for (node, container, is_found) in [("n1", "db", true), ("n1", "other", false), ("n2", "db", false)] {
         let mut world = three();

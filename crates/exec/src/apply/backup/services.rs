@@ -69,13 +69,11 @@ impl Executor<'_> {
             ))
         };
         loop {
-            let observed = manager.running().await?;
+            let observed = manager.task_snapshot().await?;
             match (watch.look(&observed, begun.elapsed()), observed.service(service)) {
                 (Start::Runs, _) | (_, None) => return Ok(()),
                 (Start::Fails(cause), _) => return Err(fault(&cause).into()),
-                (Start::NeedsRestart, Some(running)) => {
-                    drop(manager.force(skep_docker::Service(running)).await?)
-                }
+                (Start::NeedsRestart, Some(running)) => drop(manager.force(running).await?),
                 (Start::Waits(_), _) if self.stop.is_asked() => {
                     let fault = Fault::new(service, "skep was stopped while it waited for this service");
                     return Err(fault

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 use secrecy::SecretString;
-use serde_json::Value;
 use skep_agent::server::task_files::{COMMAND, TaskFiles};
-use skep_docker::{Config, Network, Service, name};
+use skep_docker::Service;
+use skep_docker::Spec;
 use skep_engine::Error;
-use skep_gate::{Checked, StackChange};
+use skep_gate::{Allowed, StackChange};
 use skep_inventory::model::NodeName;
 use skep_stack::convert::Stack;
 use skep_stack::login::Logins;
@@ -20,7 +20,8 @@ use crate::fleet::agent_commands::AgentCommands;
 /// What the tasks of services have stored on these nodes. Leaves out nodes that do not answer.
 pub async fn task_files(
     nodes: &dyn AgentCommands,
-    (services, on): (Vec<&str>, BTreeSet<NodeName>),
+    services: &[&str],
+    on: &BTreeSet<NodeName>,
 ) -> BTreeMap<NodeName, TaskFiles> {
     let answers =
         nodes.run(&|node| on.contains(node), &format!("{COMMAND} {}", services.join(" ")), "").await;
@@ -37,7 +38,7 @@ pub struct StackExecutor<'a> {
     /// Pull the images and hand addresses over.
     pub nodes: &'a dyn AgentCommands,
     /// What the gate has allowed.
-    pub change: &'a Checked<StackChange>,
+    pub change: &'a Allowed<StackChange>,
     /// How long to wait for the new tasks, and where to report.
     pub waiting: Waiting<'a>,
 }
@@ -52,10 +53,10 @@ impl StackExecutor<'_> {
         logins: Option<&Logins>,
     ) -> Result<bool, Error> {
         let Self { manager, change, waiting, .. } = *self;
-        let planned = &self.tie().await?;
+        let planned = &self.add_pins().await?;
         if let Err(error) = self.remove_stacks().await {
             // Another stack may still use a network of the old one.
-            let left = manager.running().await?.services;
+            let left = manager.task_snapshot().await?.services;
             let runs = |stack: &String| of_stack(&left, stack).next().is_some();
             if !matches!(error, Error::Refused { .. }) || change.removed_stacks.iter().any(runs) {
                 return Err(error);
@@ -72,8 +73,8 @@ impl StackExecutor<'_> {
 
     /// The same with the swarm's own rollback, unless the gate has added a pin to the previous specification.
     pub async fn roll_back(&self) -> Result<bool, Error> {
-        self.send_all(async |running, spec| match Service(running).previous() {
-            Some(previous) if previous.0 == spec => self.manager.send_back(Service(running)).await,
+        self.send_all(async |running, spec| match running.previous() {
+            Some(previous) if previous == spec => self.manager.send_back(running).await,
             _ => self.manager.send(Some(running), spec.clone(), None).await,
         })
         .await
@@ -81,13 +82,13 @@ impl StackExecutor<'_> {
 
     /// Removes whole stacks.
     pub async fn remove(&self) -> Result<(), Error> {
-        self.tie().await?;
+        self.add_pins().await?;
         self.remove_stacks().await
     }
 
     /// Removes only the services of these stacks, and waits until their tasks have stopped.
     pub async fn remove_services(&self) -> Result<(), Error> {
-        let swarm = self.manager.running().await?;
+        let swarm = self.manager.task_snapshot().await?;
         for stack in &self.change.removed_stacks {
             super::remove::services(self.manager, stack, &swarm, self.waiting.sink).await?;
         }
@@ -99,10 +100,10 @@ impl StackExecutor<'_> {
         let Self { manager, change, waiting, .. } = *self;
         let is_named = |id: &str| change.planned.shown.removals.iter().any(|removal| removal.id == id);
         let remove = async |stack: &String| {
-            let mut swarm = manager.observe().await?;
-            swarm.networks.retain(|network| is_named(Network(network).id()));
+            let mut swarm = manager.snapshot().await?;
+            swarm.networks.retain(|network| is_named(network.id()));
             for files in [&mut swarm.configs, &mut swarm.secrets] {
-                files.retain(|file| is_named(Config(file).id()));
+                files.retain(|file| is_named(file.id()));
             }
             super::remove::remove(manager, stack, &swarm, waiting.sink).await
         };
@@ -111,9 +112,9 @@ impl StackExecutor<'_> {
 
     async fn send_all(
         &self,
-        send: impl AsyncFn(&Value, &Value) -> Result<Value, Error>,
+        send: impl AsyncFn(&Service, &Spec) -> Result<Service, Error>,
     ) -> Result<bool, Error> {
-        let planned = self.tie().await?;
+        let planned = self.add_pins().await?;
         let requests =
             planned.work.iter().filter_map(|work| work.running.as_ref().map(|it| (it, send(it, &work.spec))));
         Ok(self.guarded(self.manager.send_each(requests, self.waiting)).await)
@@ -121,21 +122,17 @@ impl StackExecutor<'_> {
 
     /// Pins the running specifications, so that the swarm's rollback of a failed update keeps the pins. Returns the plan with
     /// the services as they are then.
-    async fn tie(&self) -> Result<Planned, Error> {
-        let (mut planned, ties) = (self.change.planned.clone(), &self.change.verdict().ties);
-        let mut tied: Vec<_> = planned.work.iter_mut().flat_map(|work| &mut work.running).collect();
-        tied.retain(|running| {
-            ties.iter().flat_map(|tie| &tie.services).any(|service| service == name(running))
-        });
-        for running in &tied {
-            self.manager.unchanged(Service(running)).await?;
+    async fn add_pins(&self) -> Result<Planned, Error> {
+        let pins = &self.change.verdict().pins;
+        let mut planned = self.change.planned.clone();
+        let mut pinned: Vec<_> = planned.work.iter_mut().flat_map(|work| &mut work.running).collect();
+        pinned.retain(|running| pins.iter().any(|pin| pin.holds(running.name())));
+        for running in &pinned {
+            self.manager.unchanged(running).await?;
         }
-        for label in &planned.shown.labels {
-            self.manager.label_here(&label.node_id, std::slice::from_ref(&label.volume)).await?;
-        }
-        self.manager.tie(ties).await?;
-        for running in tied {
-            *running = self.manager.service(name(running)).await?;
+        self.manager.add_pins(pins).await?;
+        for running in pinned {
+            *running = self.manager.service(running.name()).await?;
         }
         Ok(planned)
     }

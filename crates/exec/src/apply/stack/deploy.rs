@@ -3,17 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use serde_json::Value;
-use skep_docker::{ConfigKind, EditSpec, Service, Spec};
+use skep_docker::{ConfigKind, Service};
 use skep_engine::Error;
-use skep_gate::{Checked, StackChange};
+use skep_gate::{Allowed, StackChange};
 use skep_stack::converge::Sent;
 use skep_stack::convert::Stack;
 use skep_stack::health::Condition;
 use skep_stack::image::Image;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Planned, ServiceChange, Versions};
-use skep_stack::tasks::name;
 use skep_stack::{replaces, twins};
 
 use super::wait::{Waiting, Watch};
@@ -45,12 +43,12 @@ pub struct Deploy<'a> {
 pub(super) async fn deploy(
     manager: &Manager,
     deploy: &Deploy<'_>,
-    change: Option<&Checked<StackChange>>,
+    change: Option<&Allowed<StackChange>>,
 ) -> Result<bool, Error> {
-    let stops_first = |old| change.is_some_and(|it| it.verdict().stop_first.contains(name(old)));
+    let stops_first = |old: &Service| change.is_some_and(|it| it.verdict().stop_first.contains(old.name()));
     let new = deploy.stack.networks.iter().filter(|one| deploy.planned.shown.networks.contains(&one.name));
-    for spec in new.filter_map(|network| network.spec.as_ref()) {
-        manager.make_network(spec).await?;
+    for network in new.filter_map(|network| network.wanted()) {
+        manager.add_network(&network).await?;
     }
     let ids = manager.make(deploy.versions, deploy.contents).await?;
     let Planned { work, remove, .. } = deploy.planned;
@@ -58,7 +56,7 @@ pub(super) async fn deploy(
     let (mut first, last): (Vec<_>, Vec<_>) =
         remove.iter().partition(|old| stops_first(old) || work.iter().any(|work| work.needs_a_port_of(old)));
     for service in &first {
-        manager.delete_service(Service(service)).await?;
+        manager.delete_service(service).await?;
     }
     first.retain(|old| stops_first(old));
     if !first.is_empty() {
@@ -68,7 +66,7 @@ pub(super) async fn deploy(
     let rollout = Rollout { manager, deploy, change, ids, unsent: work.clone(), watch };
     let went_well = rollout.run().await?;
     for service in last.into_iter().filter(|_| !deploy.waiting.stop.is_asked()) {
-        manager.delete_service(Service(service)).await?;
+        manager.delete_service(service).await?;
     }
     Ok(went_well)
 }
@@ -81,7 +79,7 @@ struct Rollout<'a> {
     manager: &'a Manager,
     deploy: &'a Deploy<'a>,
     /// None if a program of the user has bypassed the gate.
-    change: Option<&'a Checked<StackChange>>,
+    change: Option<&'a Allowed<StackChange>>,
     /// The IDs of configs and secrets, by [`ConfigKind::key`].
     ids: BTreeMap<String, String>,
     unsent: Vec<ServiceChange>,
@@ -91,7 +89,7 @@ struct Rollout<'a> {
 impl Rollout<'_> {
     async fn run(mut self) -> Result<bool, Error> {
         for service in self.deploy.planned.unsettled.iter().filter(|_| !self.deploy.detach) {
-            self.watch.announce(name(service));
+            self.watch.announce(service.name());
             self.follow(service.clone(), Sent::Nothing);
         }
         for health in &self.deploy.planned.shown.unsettled {
@@ -129,7 +127,7 @@ impl Rollout<'_> {
         // Its container has stopped already, so each second counts.
         let is_urgent = self.change.is_some_and(|it| !it.switch.containers.is_empty())
             && work.running.is_none()
-            && replaces::of(Spec(&work.spec)).next().is_some();
+            && replaces::of(&work.spec).next().is_some();
         let is_unready =
             |name: &String| self.watch.follows(name) && !(is_urgent && self.watch.has_started(name));
         work.takes_ports_of.iter().any(is_unsent)
@@ -140,9 +138,9 @@ impl Rollout<'_> {
     async fn break_circle(&mut self) -> Result<(), Error> {
         let holders = self.unsent[0].takes_ports_of.clone();
         for running in self.unsent.iter_mut().filter_map(|work| work.running.as_mut()) {
-            if holders.iter().any(|holder| holder == name(running)) {
-                let mut spec = Service(running).spec().0.clone();
-                EditSpec(&mut spec).remove_ports();
+            if holders.iter().any(|holder| holder == running.name()) {
+                let mut spec = running.spec().clone();
+                spec.remove_ports();
                 *running = self.manager.send(Some(running), spec, None).await?;
             }
         }
@@ -165,39 +163,38 @@ impl Rollout<'_> {
         }
     }
 
-    fn follow(&mut self, service: Value, sent: Sent) {
+    fn follow(&mut self, service: Service, sent: Sent) {
         let mut awaited = self.deploy.stack.services.iter().flat_map(|other| &other.waits_for_end_of);
-        let must_finish = awaited.any(|key| self.full_name(key) == name(&service));
+        let must_finish = awaited.any(|key| self.full_name(key) == service.name());
         self.watch.follow(service, sent).must_finish = must_finish;
     }
 
-    async fn send(&self, work: &ServiceChange) -> Result<Value, NotSent> {
+    async fn send(&self, work: &ServiceChange) -> Result<Service, NotSent> {
         let mut spec = work.spec.clone();
         for kind in ConfigKind::ALL {
-            EditSpec(&mut spec).set_config_ids(kind, |name| self.ids.get(&kind.key(name)).cloned());
+            spec.set_config_ids(kind, |name| self.ids.get(&kind.key(name)).cloned());
         }
         let mut running = work.running.as_ref();
         if let Some(old) = running.take_if(|_| work.replace) {
-            self.manager.delete_service(Service(old)).await?;
+            self.manager.delete_service(old).await?;
             // Whatever the old tasks do, the service must not stay deleted.
             let _ = self.manager.await_no_tasks(&[old]).await;
         }
         let login = self.deploy.logins.and_then(|logins| logins.to(&Image::read(&work.image).registry));
         self.give_way(work, None).await?;
         let stored = self.manager.send(running, spec, login.as_ref()).await?;
-        self.give_way(work, Some(Service(&stored))).await?;
+        self.give_way(work, Some(&stored)).await?;
         Ok(stored)
     }
 
     /// Deployments take no lock, so `skep serve` or another user may make a new service under another name meanwhile. If both
     /// have made theirs, the later one sees the earlier one, and is removed.
-    async fn give_way(&self, work: &ServiceChange, made: Option<Service<'_>>) -> Result<(), NotSent> {
-        let is_new_writer = work.running.is_none() && !twins::written(Spec(&work.spec)).is_empty();
+    async fn give_way(&self, work: &ServiceChange, made: Option<&Service>) -> Result<(), NotSent> {
+        let is_new_writer = work.running.is_none() && !twins::written(&work.spec).is_empty();
         let Some(change) = self.change.filter(|_| is_new_writer) else { return Ok(()) };
-        let all = self.manager.api().list("list the services", "/services").await?;
-        let mut earlier =
-            all.iter().map(Service).filter(|it| made.is_none_or(|own| it.created() <= own.created()));
-        let Some(other) = earlier.find(|it| change.is_overtaken_by(*it, Spec(&work.spec))) else {
+        let all: Vec<Service> = self.manager.api().objects("list the services", "/services").await?;
+        let mut earlier = all.iter().filter(|it| made.is_none_or(|own| it.created() <= own.created()));
+        let Some(other) = earlier.find(|it| change.is_overtaken_by(it, &work.spec)) else {
             return Ok(());
         };
         if let Some(own) = made {

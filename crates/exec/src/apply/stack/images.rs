@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use serde_json::Value;
-use skep_docker::{Distribution, Platform, Service};
+use skep_docker::{Distribution, Platform, SwarmSnapshot};
 use skep_stack::convert::Stack;
 use skep_stack::image::{Image, has_image};
 use skep_stack::login::Logins;
-use skep_stack::plan::{ImageSource, Images, Observed, Resolved};
+use skep_stack::plan::{ImageSource, Images, Resolved};
 
 use super::Manager;
 
@@ -28,10 +28,10 @@ pub enum Resolve {
 }
 
 /// The images of a stack to ask about.
-pub fn to_resolve<'s>(stack: &'s Stack, observed: &Observed, resolve: Resolve) -> BTreeSet<&'s str> {
+pub fn to_resolve<'s>(stack: &'s Stack, swarm: &SwarmSnapshot, resolve: Resolve) -> BTreeSet<&'s str> {
     let is_known = |service: &&skep_stack::convert::Service| {
-        let running = observed.service(&service.name);
-        running.is_some_and(|running| has_image(Service(running).spec(), &service.image))
+        let running = swarm.service(&service.name);
+        running.is_some_and(|running| has_image(running.spec(), &service.image))
     };
     let asked = stack.services.iter().filter(|service| match resolve {
         Resolve::Always => true,

@@ -2,8 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
-use skep_docker::Network;
+use skep_docker::{Network, id};
 use skep_engine::{Error, query};
 use skep_stack::networks::unallocated;
 use tokio::time::sleep;
@@ -21,14 +20,13 @@ const ALLOCATION: Duration = Duration::from_secs(5);
 impl Manager {
     /// Makes a network, and waits until it has addresses. One that gets none is removed again, because it cannot be
     /// corrected.
-    pub async fn make_network(&self, spec: &Value) -> Result<(), Error> {
-        let (made, begun) = (self.create_network(spec).await?, Instant::now());
-        let id = Network(&made).id();
-        while !self.api.networks().await?.iter().map(Network).any(|it| it.id() == id && !it.is_unallocated())
-        {
+    pub async fn add_network(&self, network: &Network) -> Result<(), Error> {
+        let id = &self.create_network(network).await?;
+        let begun = Instant::now();
+        while !self.api.swarm_networks().await?.iter().any(|it| it.id() == id && !it.is_unallocated()) {
             if begun.elapsed() > ALLOCATION {
                 self.api.delete("remove a network", &format!("/networks/{}", query(id))).await?;
-                let cause = unallocated(Network(spec), &self.observe().await?);
+                let cause = unallocated(network, &self.snapshot().await?);
                 let message = format!("{cause}; give it a free IPv4 subnet in its file");
                 return Err(Error::Refused { doing: DOING, status: 409, message });
             }
@@ -38,14 +36,18 @@ impl Manager {
     }
 
     /// Tries again if the engine refuses, because it may still be removing the network of an earlier stack with the same
-    /// name.
-    async fn create_network(&self, spec: &Value) -> Result<Value, Error> {
+    /// name. Returns its ID.
+    async fn create_network(&self, network: &Network) -> Result<String, Error> {
+        let create = async || {
+            let made = self.api.post(DOING, "/networks/create", network.json(), None).await?;
+            Ok(id(&made).to_owned())
+        };
         for _ in 0..TRIES {
-            match self.api.post(DOING, "/networks/create", spec, None).await {
+            match create().await {
                 Err(Error::Refused { status: 409, .. }) => sleep(Duration::from_secs(1)).await,
                 other => return other,
             }
         }
-        self.api.post(DOING, "/networks/create", spec, None).await
+        create().await
     }
 }

@@ -2,13 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
-use skep_docker::{Service, id};
+use skep_docker::{Service, SwarmSnapshot};
 use skep_engine::{Error, query};
 use skep_event::{Event, Sink};
-use skep_stack::plan::{Observed, StackPlan, of_stack};
+use skep_stack::plan::{StackPlan, of_stack};
 use skep_stack::removals::{Removal, unused_versions};
-use skep_stack::tasks::name;
 use tokio::time::sleep;
 
 use super::Manager;
@@ -20,17 +18,17 @@ const STOPPING: Duration = Duration::from_secs(120);
 pub(super) async fn remove(
     manager: &Manager,
     stack: &str,
-    observed: &Observed,
+    swarm: &SwarmSnapshot,
     sink: &Sink,
 ) -> Result<(), Error> {
-    services(manager, stack, observed, sink).await?;
-    for (path, list) in [("secrets", &observed.secrets), ("configs", &observed.configs)] {
+    services(manager, stack, swarm, sink).await?;
+    for (path, list) in [("secrets", &swarm.secrets), ("configs", &swarm.configs)] {
         for one in of_stack(list, stack) {
-            manager.api.delete("remove a config or secret", &format!("/{path}/{}", id(one))).await?;
+            manager.api.delete("remove a config or secret", &format!("/{path}/{}", one.id())).await?;
         }
     }
-    for network in of_stack(&observed.networks, stack) {
-        manager.remove_network(id(network)).await?;
+    for network in of_stack(&swarm.networks, stack) {
+        manager.remove_network(network.id()).await?;
     }
     Ok(())
 }
@@ -39,32 +37,32 @@ pub(super) async fn remove(
 pub(super) async fn services(
     manager: &Manager,
     stack: &str,
-    observed: &Observed,
+    swarm: &SwarmSnapshot,
     sink: &Sink,
 ) -> Result<(), Error> {
     let begun = Instant::now();
-    let services: Vec<_> = of_stack(&observed.services, stack).collect();
+    let services: Vec<_> = of_stack(&swarm.services, stack).collect();
     for service in &services {
-        sink(Event::ServiceStarted { service: name(service).to_owned() });
-        manager.delete_service(Service(service)).await?;
+        sink(Event::ServiceStarted { service: service.name().to_owned() });
+        manager.delete_service(service).await?;
     }
     manager.await_no_tasks(&services).await?;
     for service in services {
         let ms = crate::apply::millis(begun.elapsed());
-        sink(Event::ServiceDone { service: name(service).to_owned(), how: "removed".to_owned(), ms });
+        sink(Event::ServiceDone { service: service.name().to_owned(), how: "removed".to_owned(), ms });
     }
     Ok(())
 }
 
 /// Removes the configs and secrets that skep has made for a stack, and that nothing needs: no service, no previous version
 /// of a service (for a rollback), and no task that has not ended.
-pub async fn clean(manager: &Manager, stack: &str, observed: &Observed) {
-    manager.remove_versions(&unused_versions(stack, observed)).await;
+pub async fn clean(manager: &Manager, stack: &str, swarm: &SwarmSnapshot) {
+    manager.remove_versions(&unused_versions(stack, swarm)).await;
 }
 
 /// The same, but only for those that a plan has named.
-pub async fn clean_as_planned(manager: &Manager, plan: &StackPlan, observed: &Observed) {
-    let mut unused = unused_versions(&plan.stack, observed);
+pub async fn clean_as_planned(manager: &Manager, plan: &StackPlan, swarm: &SwarmSnapshot) {
+    let mut unused = unused_versions(&plan.stack, swarm);
     unused.retain(|version| plan.removals.contains(version));
     manager.remove_versions(&unused).await;
 }
@@ -81,17 +79,16 @@ impl Manager {
         }
     }
 
-    pub(super) async fn delete_service(&self, service: Service<'_>) -> Result<(), Error> {
+    pub(super) async fn delete_service(&self, service: &Service) -> Result<(), Error> {
         self.api.delete("remove a service", &format!("/services/{}", service.id())).await
     }
 
     /// Waits until the tasks of removed services have stopped. Those of jobs and of nodes that are down stay on record.
-    pub(super) async fn await_no_tasks(&self, services: &[&Value]) -> Result<(), Error> {
-        let grace =
-            services.iter().filter_map(|service| Service(service).spec().template().stop_grace_period());
+    pub(super) async fn await_no_tasks(&self, services: &[&Service]) -> Result<(), Error> {
+        let grace = services.iter().filter_map(|service| service.spec().template().stop_grace_period());
         let (begun, limit) = (Instant::now(), STOPPING + grace.max().unwrap_or_default());
         while begun.elapsed() < limit {
-            let now = self.running().await?;
+            let now = self.task_snapshot().await?;
             if !services.iter().flat_map(|service| now.tasks_of(service)).any(|task| now.is_alive(task)) {
                 return Ok(());
             }

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use secrecy::SecretString;
-use serde_json::Value;
-use skep_docker::{EditSpec, Service};
+use skep_docker::{Service, Spec, id};
 use skep_engine::Error;
 use skep_stack::converge::Sent;
 use tokio::time::sleep;
@@ -19,28 +18,29 @@ impl Manager {
     /// Creates a service, or updates `running` unless somebody else has changed it. Returns it as the engine then has it.
     pub(in crate::apply) async fn send(
         &self,
-        running: Option<&Value>,
-        mut spec: Value,
+        running: Option<&Service>,
+        mut spec: Spec,
         login: Option<&SecretString>,
-    ) -> Result<Value, Error> {
-        EditSpec(&mut spec).add_placement();
-        let (mut running, mut tries) = (running.cloned(), 1..TRIES);
+    ) -> Result<Service, Error> {
+        spec.add_placement();
+        let mut running = running.cloned();
+        let mut tries = 1..TRIES;
         loop {
             let sent = match &running {
                 Some(running) => {
-                    self.api.post("change a service", &Service(running).update_path(), &spec, login).await
+                    self.api.post("change a service", &running.update_path(), spec.json(), login).await
                 }
-                None => self.api.post("make a service", "/services/create", &spec, login).await,
+                None => self.api.post("make a service", "/services/create", spec.json(), login).await,
             };
             match sent {
-                Ok(made) => return self.read_service(Service(running.as_ref().unwrap_or(&made))).await,
+                Ok(made) => return self.service(running.as_ref().map_or(id(&made), Service::id)).await,
                 Err(error) if may_pass(&error) && tries.next().is_some() => {
                     sleep(Duration::from_millis(100)).await
                 }
                 Err(error) => return Err(error),
             }
             if let Some(running) = &mut running {
-                *running = self.unchanged(Service(running)).await?;
+                *running = self.unchanged(running).await?;
             }
         }
     }
@@ -48,50 +48,50 @@ impl Manager {
     /// Sends a request for each service, and waits until each one runs or has failed. Returns whether all run.
     pub(super) async fn send_each(
         &self,
-        requests: impl IntoIterator<Item = (&Value, impl Future<Output = Result<Value, Error>>)>,
+        requests: impl IntoIterator<Item = (&Service, impl Future<Output = Result<Service, Error>>)>,
         waiting: Waiting<'_>,
     ) -> bool {
         let mut watch = Watch::new(self, waiting);
         for (service, request) in requests {
-            watch.announce(Service(service).name());
+            watch.announce(service.name());
             match request.await {
                 Ok(stored) => _ = watch.follow(stored, Sent::NewTasks),
-                Err(error) => watch.fail(Service(service).name(), error),
+                Err(error) => watch.fail(service.name(), error),
             }
         }
         watch.finish().await
     }
 
     /// Lets a service go back to its previous specification.
-    pub(super) async fn send_back(&self, service: Service<'_>) -> Result<Value, Error> {
+    pub(super) async fn send_back(&self, service: &Service) -> Result<Service, Error> {
         if let Some(previous) = service.previous().filter(|previous| !previous.has_placement()) {
-            return self.send(Some(service.0), previous.0.clone(), None).await;
+            return self.send(Some(service), previous.clone(), None).await;
         }
-        let path = Service(&self.unchanged(service).await?).update_path() + "&rollback=previous";
-        self.api.post("roll a service back", &path, service.spec().0, None).await?;
+        let path = self.unchanged(service).await?.update_path() + "&rollback=previous";
+        self.api.post("roll a service back", &path, service.spec().json(), None).await?;
         self.read_service(service).await
     }
 
     /// Replaces the tasks of a service by new ones of the same specification.
-    pub(in crate::apply) async fn force(&self, service: Service<'_>) -> Result<Value, Error> {
-        let mut spec = service.spec().0.clone();
-        EditSpec(&mut spec).force_update();
-        self.send(Some(service.0), spec, None).await
+    pub(in crate::apply) async fn force(&self, service: &Service) -> Result<Service, Error> {
+        let mut spec = service.spec().clone();
+        spec.force_update();
+        self.send(Some(service), spec, None).await
     }
 
     /// The service with this name or ID.
-    pub(in crate::apply) async fn service(&self, name: &str) -> Result<Value, Error> {
-        self.api.get("read a service", &format!("/services/{name}")).await
+    pub(in crate::apply) async fn service(&self, name: &str) -> Result<Service, Error> {
+        self.api.get("read a service", &format!("/services/{name}")).await.map(Service::from)
     }
 
-    async fn read_service(&self, service: Service<'_>) -> Result<Value, Error> {
+    async fn read_service(&self, service: &Service) -> Result<Service, Error> {
         self.service(service.id()).await
     }
 
     /// The service with its newest version number. Fails if its specification has changed.
-    pub(super) async fn unchanged(&self, service: Service<'_>) -> Result<Value, Error> {
+    pub(super) async fn unchanged(&self, service: &Service) -> Result<Service, Error> {
         let now = self.read_service(service).await?;
-        if Service(&now).spec() == service.spec() {
+        if now.spec() == service.spec() {
             return Ok(now);
         }
         let message = "somebody else has changed the service; check `skep stack diff`, then deploy again";

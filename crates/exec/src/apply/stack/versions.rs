@@ -15,12 +15,12 @@ use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretSlice, SecretString};
 use serde_json::Value;
 use skep_agent::resource::TextChange;
-use skep_docker::{Config, ConfigKind, Service, VERSION_OF, id};
+use skep_docker::{Config, ConfigKind, SwarmSnapshot, VERSION_OF};
 use skep_engine::Error;
 use skep_inventory::Diagnostic;
 use skep_stack::convert::{FileObject, Stack};
 use skep_stack::load::Project;
-use skep_stack::plan::{Observed, Version, Versions, of_stack};
+use skep_stack::plan::{Version, Versions, of_stack};
 
 use super::Manager;
 use crate::content;
@@ -55,24 +55,22 @@ pub async fn versions(
     manager: &Manager,
     project: &Project,
     stack: &Stack,
-    observed: &Observed,
+    swarm: &SwarmSnapshot,
 ) -> Result<(Versions, Contents), Vec<Diagnostic>> {
     let (mut versions, mut contents, mut problems) = (Versions::new(), Contents::default(), Vec::new());
-    let configs = stack.configs.iter().map(|object| (ConfigKind::Config, object, &observed.configs));
-    let secrets = stack.secrets.iter().map(|object| (ConfigKind::Secret, object, &observed.secrets));
+    let configs = stack.configs.iter().map(|object| (ConfigKind::Config, object, &swarm.configs));
+    let secrets = stack.secrets.iter().map(|object| (ConfigKind::Secret, object, &swarm.secrets));
     for (kind, object, there) in configs.chain(secrets) {
         let found = async {
-            let named = there.iter().map(Config).find(|there| there.name() == object.name);
+            let named = there.iter().find(|there| there.name() == object.name);
             if object.content.is_none() {
                 return named.map(version).ok_or_else(|| missing(kind.section(), object));
             }
             let bytes = content::read(project, object, kind == ConfigKind::Secret).await?;
             let text = std::str::from_utf8(bytes.expose_secret()).ok().filter(|_| kind == ConfigKind::Secret);
             contents.1.extend(text.map(SecretString::from));
-            let known: Vec<_> = of_stack(there, &stack.name)
-                .map(Config)
-                .filter(|one| is_version(*one, &object.name))
-                .collect();
+            let known: Vec<_> =
+                of_stack(there, &stack.name).filter(|one| is_version(one, &object.name)).collect();
             let holding = manager.holding(kind, &known, object, &bytes).await;
             if let Some(there) =
                 holding.map_err(|error| Diagnostic::error(&object.place, error.to_string(), ""))?
@@ -81,8 +79,7 @@ pub async fn versions(
             }
             let (name, spec) = new(object, named.is_some());
             contents.0.insert(kind.key(&name), (spec, STANDARD.encode(bytes.expose_secret()).into()));
-            let text =
-                (kind == ConfigKind::Config).then(|| change(&known, object, &bytes, observed)).flatten();
+            let text = (kind == ConfigKind::Config).then(|| change(&known, object, &bytes, swarm)).flatten();
             Ok(Version { name, id: None, text })
         };
         match found.await {
@@ -100,11 +97,11 @@ fn missing(section: &str, object: &FileObject) -> Diagnostic {
     Diagnostic::error(&object.place, message, help)
 }
 
-fn version(there: Config<'_>) -> Version {
+fn version(there: &Config) -> Version {
     Version { name: there.name().into(), id: Some(there.id().into()), text: None }
 }
 
-fn is_version(there: Config<'_>, name: &str) -> bool {
+fn is_version(there: &Config, name: &str) -> bool {
     there.name() == name || there.labels().get(VERSION_OF) == Some(name)
 }
 
@@ -134,20 +131,19 @@ fn letters() -> String {
 
 /// What changes in the text of a config. After a revert, the version in use is not the newest one.
 fn change(
-    known: &[Config<'_>],
+    known: &[&Config],
     object: &FileObject,
     bytes: &SecretSlice<u8>,
-    observed: &Observed,
+    swarm: &SwarmSnapshot,
 ) -> Option<TextChange> {
-    let used =
-        || observed.services.iter().flat_map(|one| Service(one).spec().template().uses(ConfigKind::Config));
+    let used = || swarm.services.iter().flat_map(|one| one.spec().template().uses(ConfigKind::Config));
     let newest = known.iter().max_by_key(|there| (used().any(|(_, id)| id == there.id()), there.created()));
-    let before = newest.and_then(|there| String::from_utf8(data(*there)?).ok());
+    let before = newest.and_then(|there| String::from_utf8(data(there)?).ok());
     let after = String::from_utf8(bytes.expose_secret().to_vec()).ok()?;
     Some(TextChange { path: object.name.clone().into(), before, after: Some(after) })
 }
 
-fn data(there: Config<'_>) -> Option<Vec<u8>> {
+fn data(there: &Config) -> Option<Vec<u8>> {
     STANDARD.decode(there.data()?).ok()
 }
 
@@ -156,10 +152,10 @@ impl Manager {
     async fn holding<'v>(
         &self,
         kind: ConfigKind,
-        known: &[Config<'v>],
+        known: &[&'v Config],
         object: &FileObject,
         bytes: &SecretSlice<u8>,
-    ) -> Result<Option<Config<'v>>, Error> {
+    ) -> Result<Option<&'v Config>, Error> {
         for &there in known.iter().filter(|there| there.has_drivers(&object.driver)) {
             let same = match kind {
                 ConfigKind::Config => data(there).is_some_and(|data| data == bytes.expose_secret()),
@@ -175,7 +171,7 @@ impl Manager {
 
     /// Whether a secret has this content. The engine always refuses an update with version number 0, but the reason
     /// depends on whether the content would change.
-    async fn holds_secret(&self, there: Config<'_>, bytes: &SecretSlice<u8>) -> Result<bool, Error> {
+    async fn holds_secret(&self, there: &Config, bytes: &SecretSlice<u8>) -> Result<bool, Error> {
         const DOING: &str = "compare a secret";
         let spec = there.with_data(&STANDARD.encode(bytes.expose_secret()));
         let path = format!("/secrets/{}/update?version=0", there.id());
@@ -205,7 +201,7 @@ impl Manager {
             } else if let Some((spec, data)) = contents.0.get(&key) {
                 let spec = Config::spec_with_data(spec, data.expose_secret());
                 let made = self.api.post(doing, &format!("/{}/create", kind.section()), &spec, None).await?;
-                ids.insert(key, id(&made).to_owned());
+                ids.insert(key, skep_docker::id(&made).to_owned());
             }
         }
         Ok(ids)
@@ -234,8 +230,8 @@ mod tests {
         let (name, spec) = new(&object(&long), true);
         assert_eq!(name.len(), 64);
         assert!(
-            is_version(Config(&json!({ "Spec": spec })), &long)
-                && !is_version(Config(&json!({ "Spec": spec })), "web_conf")
+            is_version(&json!({ "Spec": spec }).into(), &long)
+                && !is_version(&json!({ "Spec": spec }).into(), "web_conf")
         );
         assert_ne!(new(&object("a"), true).0, new(&object("a"), true).0);
     }

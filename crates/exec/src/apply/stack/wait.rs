@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use secrecy::{ExposeSecret, SecretString};
-use serde_json::Value;
 use skep_agent::mask::is_secret_name;
 use skep_agent::resource::Progress;
-use skep_docker::{EditSpec, Service, id};
+use skep_docker::{Service, SwarmSnapshot};
 use skep_event::{Event, Sink};
 use skep_stack::compare::RESUMED;
 use skep_stack::converge::{Sent, ServiceWatcher, State};
-use skep_stack::plan::Observed;
-use skep_stack::tasks::{hint, name};
+use skep_stack::tasks::hint;
 use tokio::time::sleep;
 
 use super::Manager;
@@ -41,7 +39,7 @@ pub(super) struct Watch<'a> {
 }
 
 struct Followed {
-    service: Value,
+    service: Service,
     watcher: ServiceWatcher,
     begun: Instant,
     reported: Option<Progress>,
@@ -61,21 +59,20 @@ impl<'a> Watch<'a> {
     }
 
     /// Watches a service, as the engine has it now.
-    pub(super) fn follow(&mut self, service: Value, sent: Sent) -> &mut ServiceWatcher {
-        let (watcher, at) =
-            (ServiceWatcher::new(Service(&service).spec().0.clone(), sent), self.followed.len());
+    pub(super) fn follow(&mut self, service: Service, sent: Sent) -> &mut ServiceWatcher {
+        let (watcher, at) = (ServiceWatcher::new(service.spec().clone(), sent), self.followed.len());
         self.followed.push(Followed { service, watcher, begun: Instant::now(), reported: None });
         &mut self.followed[at].watcher
     }
 
     pub(super) fn follows(&self, service: &str) -> bool {
-        self.followed.iter().any(|one| name(&one.service) == service)
+        self.followed.iter().any(|one| one.service.name() == service)
     }
 
     /// Whether all its new tasks have started, although it is not known yet whether they keep running.
     pub(super) fn has_started(&self, service: &str) -> bool {
         let own =
-            self.followed.iter().filter(|one| name(&one.service) == service && !one.watcher.must_finish);
+            self.followed.iter().filter(|one| one.service.name() == service && !one.watcher.must_finish);
         own.flat_map(|one| &one.reported).any(|progress| progress.done == progress.total)
     }
 
@@ -111,35 +108,35 @@ impl<'a> Watch<'a> {
         // Most changes are over soon or take long.
         let shortest = self.followed.iter().map(|one| one.begun.elapsed()).min().unwrap_or_default();
         sleep((shortest / 16).clamp(Duration::from_millis(250), Duration::from_secs(1))).await;
-        let ids: Vec<_> = self.followed.iter().map(|one| id(&one.service)).collect();
-        let observed = self.manager.look(&ids).await;
+        let ids: Vec<_> = self.followed.iter().map(|one| one.service.id()).collect();
+        let swarm = self.manager.look(&ids).await;
         for one in std::mem::take(&mut self.followed) {
-            match &observed {
-                Ok(observed) => self.judge(one, observed).await,
+            match &swarm {
+                Ok(swarm) => self.judge(one, swarm).await,
                 Err(error) => self.keep(one, &error.to_string()),
             }
         }
     }
 
-    async fn judge(&mut self, mut one: Followed, observed: &Observed) {
-        let Some(service) = observed.services.iter().find(|service| id(service) == id(&one.service)) else {
-            return self.fail(name(&one.service), "somebody has removed the service");
+    async fn judge(&mut self, mut one: Followed, swarm: &SwarmSnapshot) {
+        let Some(service) = swarm.services.iter().find(|service| service.id() == one.service.id()) else {
+            return self.fail(one.service.name(), "somebody has removed the service");
         };
-        match one.watcher.look(service, observed, one.begun.elapsed()) {
-            State::Done(how) => self.done(name(service), how, one.begun.elapsed()),
-            State::Failed { cause, task: None } => self.fail(name(service), cause),
+        match one.watcher.look(service, swarm, one.begun.elapsed()) {
+            State::Done(how) => self.done(service.name(), how, one.begun.elapsed()),
+            State::Failed { cause, task: None } => self.fail(service.name(), cause),
             State::Failed { cause, task: Some(task) } => {
                 let variables =
-                    Service(service).spec().template().variables().filter(|(name, _)| is_secret_name(name));
+                    service.spec().template().variables().filter(|(name, _)| is_secret_name(name));
                 let secrets = self
                     .secrets
                     .iter()
                     .map(|secret| secret.expose_secret())
                     .chain(variables.map(|(_, value)| value));
                 let lines = self.manager.last_lines(&task, &secrets.collect::<Vec<_>>()).await;
-                self.fail_with_log(name(service), cause, lines)
+                self.fail_with_log(service.name(), cause, lines)
             }
-            State::Resumable => self.resume(Service(service)).await,
+            State::Resumable => self.resume(service).await,
             State::Underway(health) => {
                 let (done, total) = (health.running as u64, health.wanted as u64);
                 let progress = Progress { text: health.reason.clone(), done, total };
@@ -153,18 +150,18 @@ impl<'a> Watch<'a> {
 
     /// Goes on watching a service, unless its time is over.
     fn keep(&mut self, one: Followed, state: &str) {
-        let grace = Service(&one.service).spec().template().stop_grace_period();
+        let grace = one.service.spec().template().stop_grace_period();
         let limit = self.waiting.limit.saturating_add(grace.unwrap_or_default());
         match one.begun.elapsed() > limit {
-            true => self.fail(name(&one.service), format!("after {limit:?}, {state}")),
+            true => self.fail(one.service.name(), format!("after {limit:?}, {state}")),
             false => self.followed.push(one),
         }
     }
 
-    async fn resume(&mut self, service: Service<'_>) {
-        let mut spec = service.spec().0.clone();
-        EditSpec(&mut spec).set_label(RESUMED, &service.version().to_string());
-        match self.manager.send(Some(service.0), spec, None).await {
+    async fn resume(&mut self, service: &Service) {
+        let mut spec = service.spec().clone();
+        spec.set_label(RESUMED, &service.version().to_string());
+        match self.manager.send(Some(service), spec, None).await {
             Ok(stored) => _ = self.follow(stored, Sent::NewTasks),
             Err(error) => self.fail(service.name(), error),
         }

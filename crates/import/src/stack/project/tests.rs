@@ -108,9 +108,7 @@ fn a_container_that_has_changed_since_the_import_is_named() {
     let (_, stack) = read(&with_project(&engine(), |project| project.import("home", &Images::new())));
     let drift = |engine: &Engine| {
         with_project(engine, |project| {
-            Vec::from_iter(
-                stack.services.iter().filter_map(|it| Some(project.drift(Spec(&it.spec))?.message)),
-            )
+            Vec::from_iter(stack.services.iter().filter_map(|it| Some(project.drift(it.spec())?.message)))
         })
     };
     assert_eq!(drift(&engine()), [""; 0]);

@@ -8,11 +8,11 @@ use crate::cluster::membership::{
     CutOff, NodeStanding, Other, OurSwarm, Unknown, is_manager, is_ready, role, role_differs,
 };
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::{Host, SWARM_LABEL, View, is_labelled, labelled_name};
+use crate::cluster::{ClusterView, Host, SWARM_LABEL, is_labelled, labelled_name};
 
 /// The swarms that hosts of the inventory manage, in the order of the inventory. A manager without a quorum cannot list
 /// its nodes, so it is not here.
-pub(super) fn managed<'a>(view: &'a View<'_>) -> Vec<(&'a NodeName, &'a Cluster)> {
+pub(super) fn managed<'a>(view: &'a ClusterView<'_>) -> Vec<(&'a NodeName, &'a Cluster)> {
     let clusters =
         view.seen().filter_map(|(node, host)| Some((&node.name, host.engine()?.swarm.cluster.as_ref()?)));
     clusters.filter(|(_, cluster)| !cluster.id.is_empty() && cluster.nodes.is_ok()).collect()
@@ -20,7 +20,7 @@ pub(super) fn managed<'a>(view: &'a View<'_>) -> Vec<(&'a NodeName, &'a Cluster)
 
 /// Whether skep made a swarm of this inventory's hosts, under any name: the inventory has all managers that skep added,
 /// and each host that answers is a member with its own name.
-pub(super) fn is_made_of(view: &View<'_>, cluster: &Cluster) -> bool {
+pub(super) fn is_made_of(view: &ClusterView<'_>, cluster: &Cluster) -> bool {
     let host_of = |record: &SwarmNode| {
         let is_it = |host: &Host| host.engine().is_some_and(|running| running.swarm.node_id == record.id);
         view.hosts.iter().find(|(_, host)| is_it(host)).map(|(name, _)| &name.0)
@@ -37,7 +37,7 @@ pub(super) fn is_made_of(view: &View<'_>, cluster: &Cluster) -> bool {
 
 /// Whether a host and our managers trust different root certificates. This is so after the restore of a backup that is
 /// older than the last `rotate-ca`.
-pub(super) fn has_other_root(view: &View<'_>, host: &Host, roster: &OurSwarm) -> bool {
+pub(super) fn has_other_root(view: &ClusterView<'_>, host: &Host, roster: &OurSwarm) -> bool {
     let ours = view.hosts.get(&roster.via).and_then(|via| via.facts.swarm_files.trusts.as_ref());
     !roster.cluster.rotating
         && ours.zip(host.facts.swarm_files.trusts.as_ref()).is_some_and(|(ours, its)| ours != its)

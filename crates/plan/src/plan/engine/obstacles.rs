@@ -11,7 +11,7 @@ use skep_agent::resource::{Change, Problem, daemon, packages};
 use skep_inventory::model::NodeName;
 
 use super::UNIT;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::draft::Draft;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, PhaseName, Step};
@@ -34,7 +34,7 @@ enum Stops {
 
 /// Removes the steps that would fail, and reports why. Refuses the whole plan if a host would get a new engine that
 /// does not start, or if the swarm would be made on a host whose engine does not start.
-pub(in super::super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+pub(in super::super) fn arrange(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     for (node, host) in view.hosts {
         plan.warn(rootless(node, host).into_iter().chain(snap_beside_engine(node, host)));
         for Obstacle { stops, problem } in obstacles(view, host, &of(node, phases)) {
@@ -84,7 +84,7 @@ fn remove_steps(node: &NodeName, stops: Stops, phases: &mut BTreeMap<PhaseName, 
 }
 
 /// All obstacles on one host, given the steps that are planned for it.
-fn obstacles(view: &View<'_>, host: &Host, steps: &[&Step]) -> Vec<Obstacle> {
+fn obstacles(view: &ClusterView<'_>, host: &Host, steps: &[&Step]) -> Vec<Obstacle> {
     let setup = &host.facts.engine_setup;
     let start = |problem| Obstacle { stops: Stops::Start, problem };
     let masked = setup.masked.iter().map(|unit| skep_agent::resource::unit::masked(unit));
@@ -159,7 +159,7 @@ fn program(command: &Command, coming: Option<&str>) -> Option<Problem> {
 }
 
 /// The `hosts` that daemon.json will have after the run; empty if there are none.
-fn hosts(view: &View<'_>, host: &Host) -> Vec<String> {
+fn hosts(view: &ClusterView<'_>, host: &Host) -> Vec<String> {
     match engine_options::configured(view.inventory, host).get("hosts") {
         None => Vec::new(),
         Some(Value::Array(hosts)) => {
@@ -212,7 +212,7 @@ fn listening(hosts: &[String], command: Option<&Command>) -> Option<Problem> {
 }
 
 /// Reports an option that the engine's command line sets too, because dockerd does not start then.
-fn also_a_flag(view: &View<'_>, host: &Host) -> Option<Obstacle> {
+fn also_a_flag(view: &ClusterView<'_>, host: &Host) -> Option<Obstacle> {
     let (setup, options) = (&host.facts.engine_setup, engine_options::configured(view.inventory, host));
     let named = setup.flags.iter().map(|flag| (flag, engine_options::of_flag(flag)));
     let (flag, option) =

@@ -9,7 +9,7 @@ use skep_inventory::model::{Node, NodeName};
 
 use super::{NAME, RULES};
 use crate::cluster::new_address::NewAddress;
-use crate::cluster::{View, advertise};
+use crate::cluster::{ClusterView, advertise};
 use crate::plan::floating;
 
 /// The name of all members that the inventory lacks. No node can have it.
@@ -30,7 +30,7 @@ pub(in crate::plan) struct Members {
 
 impl Members {
     /// What cannot be read now stays as the other nodes have it. So a node that is off changes no rule.
-    pub(in crate::plan) fn of(view: &View<'_>, leaving: &[NodeName]) -> Self {
+    pub(in crate::plan) fn of(view: &ClusterView<'_>, leaving: &[NodeName]) -> Self {
         let (membership, mut noted) = (view.membership(), Self::noted(view));
         let (mut addresses, mut macs) = (BTreeMap::new(), BTreeMap::new());
         for node in view.inventory.nodes.iter().filter(|node| !leaving.contains(&node.name)) {
@@ -61,7 +61,7 @@ impl Members {
     }
 
     /// What the nodes' files have.
-    fn noted(view: &View<'_>) -> Self {
+    fn noted(view: &ClusterView<'_>) -> Self {
         let (mut noted, path) = (Self::default(), own_unit::folder(NAME).join(RULES));
         let texts = view.hosts.values().filter_map(|host| host.own_unit(NAME)?.files.get(&path));
         for line in texts.flat_map(|text| text.lines()) {
@@ -97,7 +97,7 @@ fn is_mac(text: &str) -> bool {
     text.len() == 17 && text.split(':').all(|byte| u8::from_str_radix(byte, 16).is_ok())
 }
 
-fn seen_macs(view: &View<'_>, node: &Node) -> Option<BTreeSet<String>> {
+fn seen_macs(view: &ClusterView<'_>, node: &Node) -> Option<BTreeSet<String>> {
     let host = view.hosts.get(&node.name)?;
     let links =
         floating::of_node(view.inventory, &node.name).filter_map(|it| floating::link(node, host, it.address));
@@ -107,7 +107,7 @@ fn seen_macs(view: &View<'_>, node: &Node) -> Option<BTreeSet<String>> {
 
 /// A node with a cable and Wi-Fi in one network may send from either, but only from the first address of each. Further ones may
 /// move to other machines, as those of the user's own keepalived do.
-fn seen(view: &View<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
+fn seen(view: &ClusterView<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
     let host = view.hosts.get(&node.name)?;
     let facts = &host.facts;
     // VRRP comes from the address in the network of a floating one.

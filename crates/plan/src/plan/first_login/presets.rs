@@ -4,7 +4,7 @@ use skep_agent::resource::{Change, Problem, wizard};
 use skep_inventory::model::{Login, Node, Sudo};
 
 use super::wizard_of;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::draft::Draft;
 use crate::plan::{Action, PhaseName};
 
@@ -23,7 +23,7 @@ fn is_replaceable(node: &Node, user: &str) -> bool {
 }
 
 /// Adds the steps that replace these passwords. They follow the step that gives the account its rule for sudo.
-pub(in crate::plan) fn replace_preset_passwords(view: &View<'_>, draft: &mut Draft) {
+pub(in crate::plan) fn replace_preset_passwords(view: &ClusterView<'_>, draft: &mut Draft) {
     for (node, host) in view.seen() {
         let passwords: Vec<_> = users(host).filter(|user| is_replaceable(node, user)).cloned().collect();
         if !passwords.is_empty() {
@@ -34,7 +34,7 @@ pub(in crate::plan) fn replace_preset_passwords(view: &View<'_>, draft: &mut Dra
 }
 
 /// Warns of these users. A person may have chosen the password, so the help says how to keep it.
-pub(in crate::plan) fn preset_passwords(view: &View<'_>) -> Vec<Finding> {
+pub(in crate::plan) fn preset_passwords(view: &ClusterView<'_>) -> Vec<Finding> {
     let finding = |node: &Node, user: &String| {
         let Problem { message, help } = wizard::preset_password(user);
         let help = match is_replaceable(node, user) {

@@ -16,7 +16,7 @@ use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::new_address::{self, NewAddress};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
@@ -32,7 +32,7 @@ struct Member<'a> {
 }
 
 /// Empty if no manager answers, and the hosts are in several swarms.
-fn members<'a>(view: &'a View<'_>) -> Vec<Member<'a>> {
+fn members<'a>(view: &'a ClusterView<'_>) -> Vec<Member<'a>> {
     let member = |(node, host)| {
         let (has_moved, wanted) = (NewAddress::of(node, host).is_some(), new_address::wanted(node, host));
         Some(Member { node, host, files: OnDisk::read(host)?, has_moved, wanted })
@@ -50,7 +50,7 @@ fn members<'a>(view: &'a View<'_>) -> Vec<Member<'a>> {
 }
 
 /// Whether the files of all managers have to change. Fails if they have to, and skep cannot change them all.
-fn all_managers_change(view: &View<'_>, members: &[Member<'_>]) -> Result<bool, Finding> {
+fn all_managers_change(view: &ClusterView<'_>, members: &[Member<'_>]) -> Result<bool, Finding> {
     let (membership, managers) =
         (view.membership(), Vec::from_iter(members.iter().filter(|it| it.files.manager)));
     let is_blocked = |it: &&Member<'_>| it.wanted.is_none() || membership.has_damaged_log(&it.node.name);
@@ -102,7 +102,7 @@ fn all_managers_change(view: &View<'_>, members: &[Member<'_>]) -> Result<bool, 
 }
 
 /// Whether `skep up` gives a swarm without a leader its quorum back.
-pub(super) fn are_healed_by_up(view: &View<'_>) -> bool {
+pub(super) fn are_healed_by_up(view: &ClusterView<'_>) -> bool {
     all_managers_change(view, &members(view)) == Ok(true)
 }
 

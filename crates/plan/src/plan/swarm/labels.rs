@@ -10,7 +10,7 @@ use skep_inventory::model::Node;
 use crate::cluster::kept_labels::{self, Labels};
 use crate::cluster::membership::{NodeStanding, kept};
 use crate::cluster::volume_labels::Place;
-use crate::cluster::{NODE_LABEL, View};
+use crate::cluster::{ClusterView, NODE_LABEL};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
@@ -82,12 +82,12 @@ impl Planner<'_> {
 }
 
 /// Sets the labels of a node that has not joined yet.
-pub(super) fn first(view: &View<'_>, node: &Node) -> Step {
+pub(super) fn first(view: &ClusterView<'_>, node: &Node) -> Step {
     label(node, None, inherited(view, node, &[]))
 }
 
 /// With backups, a new machine only runs the services of a volume after skep has seen that it has the data.
-fn for_new_machine(view: &View<'_>, mut labels: BTreeMap<String, String>) -> BTreeMap<String, String> {
+fn for_new_machine(view: &ClusterView<'_>, mut labels: BTreeMap<String, String>) -> BTreeMap<String, String> {
     let waits = view.inventory.backup.is_some() && !view.choices.no_restore;
     labels.retain(|key, value| match waits && labelled_volume(key).is_some() {
         true => Place::read(value)
@@ -101,7 +101,7 @@ fn for_new_machine(view: &View<'_>, mut labels: BTreeMap<String, String>) -> BTr
 }
 
 /// The labels of the records that a node replaces, and those of the inventory, which take precedence.
-fn inherited(view: &View<'_>, node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<String, String> {
+fn inherited(view: &ClusterView<'_>, node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<String, String> {
     let mut labels: BTreeMap<String, String> = ghosts.iter().flat_map(|ghost| kept(ghost).0).collect();
     labels.retain(|key, _| !key.starts_with(hardware::LABEL));
     labels.extend(

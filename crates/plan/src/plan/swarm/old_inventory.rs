@@ -7,14 +7,14 @@ use skep_inventory::model::NodeName;
 use crate::cluster::membership::{Membership, OurSwarm, is_ready};
 use crate::cluster::remedy::other_name;
 use crate::cluster::revisions::{Revision, Revisions};
-use crate::cluster::{Finding, View, labelled_name};
+use crate::cluster::{ClusterView, Finding, labelled_name};
 use crate::plan::swarm::outsiders;
 
 /// How many revisions a message lists.
 const LISTED: usize = 3;
 
 /// Why this inventory should not change the swarm. None if it is the newest one, or if the user trusts it.
-pub fn doubt(view: &View<'_>) -> Option<Finding> {
+pub fn doubt(view: &ClusterView<'_>) -> Option<Finding> {
     let membership = view.membership();
     let roster = membership.ours.as_ref().filter(|_| !view.choices.trust_inventory)?;
     let case = Comparison { view, membership, roster, revisions: Revisions::of(&roster.cluster) };
@@ -22,7 +22,7 @@ pub fn doubt(view: &View<'_>) -> Option<Finding> {
 }
 
 struct Comparison<'a> {
-    view: &'a View<'a>,
+    view: &'a ClusterView<'a>,
     membership: &'a Membership,
     roster: &'a OurSwarm,
     revisions: Revisions,

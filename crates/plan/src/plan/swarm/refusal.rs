@@ -11,7 +11,7 @@ use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift, quorum};
 use crate::cluster::remedy::{of_foreign, remedy};
 use crate::cluster::twins::{Duplicates, Identity};
-use crate::cluster::{Choices, Finding, NODE_LABEL, View, join};
+use crate::cluster::{Choices, ClusterView, Finding, NODE_LABEL, join};
 
 /// Refuses hosts in other swarms, and a swarm to take over that was not found.
 pub(super) fn strangers(membership: &Membership, adopt: Option<&str>) -> Vec<Finding> {
@@ -71,7 +71,7 @@ fn foreign(name: &NodeName, standing: &NodeStanding, membership: &Membership) ->
 }
 
 /// Refuses hosts with the same node ID, as copies of one SD card have.
-pub fn clones(view: &View<'_>) -> Vec<Finding> {
+pub fn clones(view: &ClusterView<'_>) -> Vec<Finding> {
     let told = |Duplicates { value, nodes, help }: Duplicates| {
         Finding::new(&nodes, format!("{} have the same node ID: {value}", join(&nodes)), help)
     };
@@ -172,7 +172,7 @@ fn cannot_work(name: &NodeName, standing: &NodeStanding, membership: &Membership
 }
 
 /// Reports members that do not answer, while no other host knows the swarm.
-pub(super) fn missed_members(view: &View<'_>) -> Option<Finding> {
+pub(super) fn missed_members(view: &ClusterView<'_>) -> Option<Finding> {
     let is_missed =
         |name: &&NodeName| !view.hosts.contains_key(*name) && !view.choices.assume_new.contains(*name);
     let missed = view.missed_members.iter().filter(is_missed);
@@ -212,7 +212,7 @@ pub(super) fn unreachable(membership: &Membership, choices: &Choices) -> Option<
 }
 
 /// Reports hosts that may be in a swarm, and that skep cannot read because of an obstacle.
-pub(super) fn blocked(view: &View<'_>) -> Option<Finding> {
+pub(super) fn blocked(view: &ClusterView<'_>) -> Option<Finding> {
     let nodes = view.obstacles.keys().filter(|name| !view.choices.assume_new.contains(*name));
     let nodes: Vec<NodeName> = nodes.cloned().collect();
     let message = format!(
@@ -280,7 +280,7 @@ fn engine_down(name: &NodeName, standing: &NodeStanding, membership: &Membership
 }
 
 /// Refuses to make a swarm if none of the managers in the inventory can make it.
-pub(super) fn no_manager(view: &View<'_>) -> Finding {
+pub(super) fn no_manager(view: &ClusterView<'_>) -> Finding {
     let managers: Vec<NodeName> = view.inventory.managers().map(|node| node.name.clone()).collect();
     let names = join(&managers);
     let help = match managers.iter().all(|name| view.choices.includes(name)) {

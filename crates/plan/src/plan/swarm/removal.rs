@@ -11,12 +11,12 @@ use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
 use crate::cluster::volume_labels::Place;
-use crate::cluster::{Finding, Holdings, NODE_LABEL, View, is_labelled, kept_labels, restoring};
+use crate::cluster::{ClusterView, Finding, Holdings, NODE_LABEL, is_labelled, kept_labels, restoring};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
 
 /// The plan after which `nodes` are no longer in the swarm. Workers leave first. Nodes that are in no swarm need no step.
-pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
+pub fn removal(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
     let membership = view.membership();
     let mut managers = membership.managers();
     let mut nodes: Vec<_> = nodes.iter().collect();
@@ -26,7 +26,7 @@ pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
 
 /// The plan after which all nodes have left, and the swarm has ended with what it `holds`. The tasks stop first, so that
 /// none moves from node to node.
-pub fn of_all(view: &View<'_>, holds: Holdings) -> Plan {
+pub fn of_all(view: &ClusterView<'_>, holds: Holdings) -> Plan {
     let membership = view.membership();
     let mut nodes = Vec::from_iter(view.inventory.nodes.iter().map(|node| node.name.clone()));
     let Some(roster) = &membership.ours else { return removal(view, &nodes) };
@@ -66,14 +66,14 @@ pub enum LabelsAfter {
 }
 
 /// The [`removal`], after the steps that keep or forget the labels of these nodes.
-pub fn with_labels(view: &View<'_>, nodes: &[NodeName], after: LabelsAfter) -> Plan {
+pub fn with_labels(view: &ClusterView<'_>, nodes: &[NodeName], after: LabelsAfter) -> Plan {
     let (mut plan, membership, before) =
         (removal(view, nodes), view.membership(), kept_labels::all(view.membership()));
     let Some(via) = view.manager().filter(|_| plan.refusals.is_empty()) else { return plan };
     let mut wanted = before.clone();
     for (name, record) in nodes.iter().filter_map(|name| Some((name, record(membership, name)?))) {
         let (mut labels, listed) = (kept(record).0, view.inventory.node(name).map(|node| &node.labels));
-        // Its name stays among them, so there always is a step to which the gate can add new ties.
+        // Its name stays among them, so there always is a step to which the gate can add new pins.
         labels.retain(|key, _| {
             !key.starts_with(hardware::LABEL) && listed.is_none_or(|it| !it.contains_key(key))
         });
@@ -102,7 +102,7 @@ pub fn with_labels(view: &View<'_>, nodes: &[NodeName], after: LabelsAfter) -> P
 }
 
 /// The plan after which `nodes` have this availability: `active` or `drain`.
-pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
+pub fn availability(view: &ClusterView<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
     if let Some(unfinished) = restoring::unfinished(view)
         && wanted == "active"
     {

@@ -5,14 +5,14 @@ use skep_inventory::model::Node;
 
 use super::refusal::rival;
 use crate::cluster::membership::NodeStanding;
-use crate::cluster::{Finding, View, is_labelled};
+use crate::cluster::{ClusterView, Finding, is_labelled};
 
 /// The refusals for the chosen nodes. The inventory already has their new addresses.
-pub fn refusals(view: &View<'_>) -> Vec<Finding> {
+pub fn refusals(view: &ClusterView<'_>) -> Vec<Finding> {
     view.chosen().flat_map(|node| still_on(view, node).into_iter().chain(only_manager(view, node))).collect()
 }
 
-fn still_on(view: &View<'_>, node: &Node) -> Vec<Finding> {
+fn still_on(view: &ClusterView<'_>, node: &Node) -> Vec<Finding> {
     let is_on_elsewhere = |record: &&SwarmNode| {
         is_labelled(record, &node.name) && record.state != "down" && record.addr != node.address
     };
@@ -24,7 +24,7 @@ fn still_on(view: &View<'_>, node: &Node) -> Vec<Finding> {
 }
 
 /// The workers know only the address of their manager, and no other manager could let a new one join.
-fn only_manager(view: &View<'_>, Node { name, address, .. }: &Node) -> Option<Finding> {
+fn only_manager(view: &ClusterView<'_>, Node { name, address, .. }: &Node) -> Option<Finding> {
     let membership = view.membership();
     if membership.ours.is_some() || view.inventory.managers().any(|manager| manager.name != *name) {
         return None;

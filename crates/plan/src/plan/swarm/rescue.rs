@@ -12,13 +12,13 @@ use crate::cluster::membership::{Membership, NodeStanding, Unknown, kept};
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
-use crate::cluster::{Finding, Host, View, advertise, disk, join, leaderless, restoring};
+use crate::cluster::{ClusterView, Finding, Host, advertise, disk, join, leaderless, restoring};
 use crate::plan::swarm::secrets::through_manager;
 use crate::plan::swarm::{SwarmAction, addresses};
 use crate::plan::{Phase, PhaseName, Plan, Step, in_turn};
 
 /// Copies the state of one manager. Its engine stops for that, so it is not the leader if there are others.
-pub fn backup(view: &View<'_>) -> Plan {
+pub fn backup(view: &ClusterView<'_>) -> Plan {
     let membership = view.membership();
     let Some(roster) = &membership.ours else {
         return Plan::refused(Health::of(view).findings(view));
@@ -53,7 +53,7 @@ pub fn backup(view: &View<'_>) -> Plan {
 
 /// Starts the swarm of a backup on `node`. `locked` is whether managers of that swarm need an unlock key. Old managers
 /// that answer give up their state first.
-pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName) -> Plan {
+pub fn restore(view: &ClusterView<'_>, backup: &Manifest, locked: bool, node: &NodeName) -> Plan {
     let membership = view.membership();
     let mut refusals = Vec::new();
     if let Some(roster) = &membership.ours {
@@ -120,7 +120,7 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
 }
 
 /// Lets a restored swarm run its tasks.
-pub fn end_restore(view: &View<'_>) -> Plan {
+pub fn end_restore(view: &ClusterView<'_>) -> Plan {
     through_manager(view, |_, roster| {
         let paused = roster.nodes.iter().filter(|record| kept(record).1 == "pause");
         Ok(Some(SwarmAction::EndRestore { node_ids: paused.map(|record| record.id.clone()).collect() }))
@@ -129,11 +129,11 @@ pub fn end_restore(view: &View<'_>) -> Plan {
 
 /// Starts the swarm again from the manager that knows most, after too many managers were lost. `lost` are nodes that
 /// are off for good, according to the user. skep cannot check that.
-pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
+pub fn recover(view: &ClusterView<'_>, lost: &BTreeSet<NodeName>) -> Plan {
     recovery(view, lost).unwrap_or_else(|refusal| Plan::refused(vec![refusal]))
 }
 
-fn recovery(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Result<Plan, Finding> {
+fn recovery(view: &ClusterView<'_>, lost: &BTreeSet<NodeName>) -> Result<Plan, Finding> {
     let membership = view.membership();
     if let Some(roster) = &membership.ours {
         let message = format!("the swarm {} works: there is nothing to recover", roster.cluster.id);
@@ -199,7 +199,7 @@ fn recovery(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Result<Plan, Finding>
 
 /// The other old managers give up their state, then `node` starts the swarm. Two old managers that meet again would
 /// form a second swarm.
-fn alone(view: &View<'_>, membership: &Membership, node: &NodeName, revive: SwarmAction) -> Plan {
+fn alone(view: &ClusterView<'_>, membership: &Membership, node: &NodeName, revive: SwarmAction) -> Plan {
     let others = membership.on_disk.iter().filter(|(name, files)| files.manager && *name != node);
     let aside = |(name, _): (&NodeName, &OnDisk)| {
         Step::swarm(name, SwarmAction::SetAside { root: root(&view.hosts[name]) })
@@ -218,7 +218,7 @@ fn known_managers(membership: &Membership) -> BTreeSet<String> {
 }
 
 /// Nodes that did not answer, and may be managers.
-fn unreached(view: &View<'_>, membership: &Membership) -> Vec<NodeName> {
+fn unreached(view: &ClusterView<'_>, membership: &Membership) -> Vec<NodeName> {
     let known = known_managers(membership);
     let may_manage = |address: &str| known.iter().any(|manager| ip(manager) == address);
     let nodes = view.inventory.nodes.iter().filter(|node| {

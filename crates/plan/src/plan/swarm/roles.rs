@@ -6,7 +6,7 @@ use skep_inventory::model::{Node, NodeName, Role};
 use crate::cluster::membership::{is_manager, is_reachable, is_ready, role};
 use crate::cluster::on_disk::ip;
 use crate::cluster::quorum::Shift;
-use crate::cluster::{Finding, View, restoring};
+use crate::cluster::{ClusterView, Finding, restoring};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
 
@@ -15,7 +15,7 @@ pub(super) const LOST_ITS_MANAGER: &str = "the manager that it joined through is
 
 /// Whether the manager through which a worker joined is gone, or is a worker now. A promotion would then fail, because
 /// the worker's engine asks only that node for it.
-pub(super) fn lost_its_manager(view: &View<'_>, name: &NodeName) -> bool {
+pub(super) fn lost_its_manager(view: &ClusterView<'_>, name: &NodeName) -> bool {
     let membership = view.membership();
     let through = view.hosts.get(name).and_then(|host| host.facts.swarm_files.joined_through.as_ref());
     through.is_some_and(|at| {

@@ -5,17 +5,17 @@ use skep_inventory::model::NodeName;
 
 use crate::cluster::health::Health;
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager};
-use crate::cluster::{Finding, View, join};
+use crate::cluster::{ClusterView, Finding, join};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
 
 /// Replaces both join tokens.
-pub fn new_tokens(view: &View<'_>) -> Plan {
+pub fn new_tokens(view: &ClusterView<'_>) -> Plan {
     through_manager(view, |_, _| Ok(Some(SwarmAction::ReplaceTokens)))
 }
 
 /// Replaces the root certificate. That only ends once every member has a new certificate, so no member may be off.
-pub fn new_root(view: &View<'_>) -> Plan {
+pub fn new_root(view: &ClusterView<'_>) -> Plan {
     through_manager(view, |membership, roster| {
         let off = named(membership, roster, |record| record.state != "ready");
         let (state, help) = match off.iter().all(|name| view.obstacles.contains_key(name)) {
@@ -37,7 +37,7 @@ pub fn new_root(view: &View<'_>) -> Plan {
 }
 
 /// Sets whether managers need the unlock key whenever their engine starts. The swarm forgets its key with the lock.
-pub fn lock(view: &View<'_>, on: bool) -> Plan {
+pub fn lock(view: &ClusterView<'_>, on: bool) -> Plan {
     through_manager(view, |membership, roster| {
         if roster.cluster.autolock == on {
             return Ok(None);
@@ -50,7 +50,7 @@ pub fn lock(view: &View<'_>, on: bool) -> Plan {
 }
 
 /// Replaces the unlock key.
-pub fn new_unlock_key(view: &View<'_>) -> Plan {
+pub fn new_unlock_key(view: &ClusterView<'_>) -> Plan {
     through_manager(view, |membership, roster| {
         if !roster.cluster.autolock {
             let message = "the swarm has no unlock key, because it is not locked";
@@ -89,7 +89,7 @@ fn named(membership: &Membership, roster: &OurSwarm, which: impl Fn(&SwarmNode) 
 
 /// A plan with one step, which a manager does. Refused if no manager answers for the swarm.
 pub(crate) fn through_manager(
-    view: &View<'_>,
+    view: &ClusterView<'_>,
     action: impl FnOnce(&Membership, &OurSwarm) -> Result<Option<SwarmAction>, Finding>,
 ) -> Plan {
     let membership = view.membership();

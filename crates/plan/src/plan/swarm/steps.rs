@@ -13,7 +13,7 @@ use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::quorum::{Managers, check_inventory};
-use crate::cluster::{Finding, View, disk, leaderless};
+use crate::cluster::{ClusterView, Finding, disk, leaderless};
 use crate::plan::Step;
 use crate::plan::swarm::parity::Parity;
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal};
@@ -35,7 +35,7 @@ pub struct SwarmPlan {
 
 /// Makes a [`SwarmPlan`].
 pub(super) struct Planner<'a> {
-    pub(super) view: &'a View<'a>,
+    pub(super) view: &'a ClusterView<'a>,
     pub(super) membership: &'a Membership,
     /// The addresses that members advertise, and those that newcomers will advertise.
     pub(super) addresses: BTreeMap<NodeName, Address>,
@@ -46,7 +46,7 @@ pub(super) struct Planner<'a> {
 }
 
 /// Plans how the swarm becomes what the inventory wants.
-pub fn steps(view: &View<'_>) -> SwarmPlan {
+pub fn steps(view: &ClusterView<'_>) -> SwarmPlan {
     match steps_with(view, Parity::default()) {
         (_, Some(odd)) => steps_with(view, odd).0,
         (plan, None) => plan,
@@ -54,7 +54,7 @@ pub fn steps(view: &View<'_>) -> SwarmPlan {
 }
 
 /// If the plan ends with an even number of managers, also returns how the next one can avoid that.
-fn steps_with(view: &View<'_>, parity: Parity) -> (SwarmPlan, Option<Parity>) {
+fn steps_with(view: &ClusterView<'_>, parity: Parity) -> (SwarmPlan, Option<Parity>) {
     let (membership, mut plan) = (view.membership(), SwarmPlan::default());
     match check_inventory(view.inventory) {
         Ok(warning) => plan.warnings.extend(warning),
@@ -275,7 +275,7 @@ impl<'a> Planner<'a> {
 }
 
 /// Makes findings concern all nodes, so that `--limit` does not hide them.
-pub(super) fn for_all_nodes(view: &View<'_>, findings: &mut [Finding]) {
+pub(super) fn for_all_nodes(view: &ClusterView<'_>, findings: &mut [Finding]) {
     if view.choices.limit.is_some() {
         findings.iter_mut().for_each(|finding| finding.nodes.clear());
     }

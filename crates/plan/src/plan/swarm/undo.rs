@@ -14,7 +14,7 @@ use skep_inventory::model::NodeName;
 
 use crate::cluster::membership::Membership;
 use crate::cluster::quorum::Managers;
-use crate::cluster::{Finding, Holdings, View};
+use crate::cluster::{ClusterView, Finding, Holdings};
 use crate::plan::Plan;
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
@@ -27,7 +27,7 @@ pub(crate) type Undone = Result<Vec<SwarmAction>, Finding>;
 /// Plans the undo in the swarm. First call `membership` for all steps, the last step first. Then call `actions` for
 /// each step.
 pub(crate) struct SwarmUndo<'a> {
-    view: &'a View<'a>,
+    view: &'a ClusterView<'a>,
     membership: &'a Membership,
     holdings: Holdings,
     managers: Managers,
@@ -42,7 +42,7 @@ pub(crate) struct SwarmUndo<'a> {
 }
 
 impl<'a> SwarmUndo<'a> {
-    pub(crate) fn new(view: &'a View<'_>, holdings: Holdings) -> Self {
+    pub(crate) fn new(view: &'a ClusterView<'_>, holdings: Holdings) -> Self {
         let (membership, (leaving, settled, refusals, findings)) = (view.membership(), Default::default());
         let (managers, is_there) = (membership.managers(), membership.ours.is_some());
         Self { view, membership, holdings, managers, leaving, settled, is_there, refusals, findings }

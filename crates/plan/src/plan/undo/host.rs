@@ -6,7 +6,7 @@ use skep_agent::resource::{Change, Receipt, disk};
 use skep_inventory::model::NodeName;
 
 use crate::cluster::membership::NodeStanding;
-use crate::cluster::{Finding, View};
+use crate::cluster::{ClusterView, Finding};
 use crate::plan::undo::PastRun;
 use crate::plan::{Action, Phase, Step};
 use crate::rules::distribution::ENGINES;
@@ -14,7 +14,7 @@ use crate::rules::distribution::ENGINES;
 /// Plans the undo on the hosts, and collects the findings.
 pub(super) struct HostUndo<'a> {
     past_run: &'a PastRun,
-    view: &'a View<'a>,
+    view: &'a ClusterView<'a>,
     /// Nodes that are in a swarm and stay in it.
     members: BTreeSet<NodeName>,
     /// What stays on these members, because their engine needs it.
@@ -24,7 +24,11 @@ pub(super) struct HostUndo<'a> {
 }
 
 impl<'a> HostUndo<'a> {
-    pub(super) fn new(past_run: &'a PastRun, view: &'a View<'a>, leaving: &BTreeSet<NodeName>) -> Self {
+    pub(super) fn new(
+        past_run: &'a PastRun,
+        view: &'a ClusterView<'a>,
+        leaving: &BTreeSet<NodeName>,
+    ) -> Self {
         let inside =
             view.membership().standings.iter().filter(|(_, standing)| **standing != NodeStanding::Outside);
         let members = inside.map(|(node, _)| node.clone()).filter(|node| !leaving.contains(node)).collect();

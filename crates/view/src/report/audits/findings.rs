@@ -44,7 +44,7 @@ pub(super) fn merged(verdicts: &[Finding]) -> Vec<Grouped<'_>> {
     let mut places = HashMap::new();
     let mut findings: Vec<Grouped<'_>> = Vec::new();
     for verdict in verdicts {
-        let Finding { check, severity, message, nodes, evidence, remedy } = verdict;
+        let Finding { check, severity, message, nodes, evidence, remedy, .. } = verdict;
         let place = *places.entry((check, severity, message, nodes.is_empty())).or_insert(findings.len());
         if place == findings.len() {
             let (nodes, evidence, remedy) = Default::default();

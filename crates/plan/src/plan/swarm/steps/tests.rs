@@ -15,7 +15,7 @@ fn plan(world: &World) -> SwarmPlan {
 }
 
 fn plan_with(world: &World, choices: Choices) -> SwarmPlan {
-    steps(&View { choices, ..world.view() })
+    steps(&ClusterView { choices, ..world.view() })
 }
 
 fn adopt(id: &str) -> Choices {

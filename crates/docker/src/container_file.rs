@@ -1,0 +1,69 @@
+//! Containers as an engine keeps them on its disk.
+
+use crate::json::{text, texts};
+use crate::labels::SERVICE;
+use crate::{ContainerMount, Labels};
+
+view! {
+    /// A container as the engine keeps it on its disk, in `config.v2.json`.
+    ContainerFile
+}
+
+impl<'a> ContainerFile<'a> {
+    /// Its own name.
+    pub fn name(self) -> &'a str {
+        text(&self.0["Name"]).trim_start_matches('/')
+    }
+
+    /// Its service. None if it is not a task.
+    pub fn service(self) -> Option<&'a str> {
+        Labels(&self.0["Config"]["Labels"]).get(SERVICE)
+    }
+
+    /// The value of one of its labels.
+    pub fn label(self, key: &str) -> Option<&'a str> {
+        Labels(&self.0["Config"]["Labels"]).get(key)
+    }
+
+    /// The name that a task shares with its predecessors, such as `web_db.1`. None if it is not a task.
+    pub fn slot(self) -> Option<&'a str> {
+        Some(Labels(&self.0["Config"]["Labels"]).get("com.docker.swarm.task.name")?.rsplit_once('.')?.0)
+    }
+
+    /// Its image without tag and digest, and then its command.
+    pub fn program(self) -> Vec<&'a str> {
+        let image = text(&self.0["Config"]["Image"]).split('@').next().unwrap_or_default();
+        let image = image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |it| it.0);
+        [image, text(&self.0["Path"])].into_iter().chain(texts(&self.0["Args"])).collect()
+    }
+
+    /// Whether the engine has sent it the signal to stop.
+    pub fn was_told_to_stop(self) -> bool {
+        self.0["HasBeenManuallyStopped"] == true
+    }
+
+    /// Whether it runs. None if the file does not say.
+    pub fn is_running(self) -> Option<bool> {
+        self.0["State"]["Running"].as_bool()
+    }
+
+    /// Whether the engine is about to start it again.
+    pub fn is_restarting(self) -> bool {
+        self.0["State"]["Restarting"] == true
+    }
+
+    /// Its first process, while it runs.
+    pub fn pid(self) -> Option<u64> {
+        self.0["State"]["Pid"].as_u64().filter(|_| self.is_running() == Some(true))
+    }
+
+    /// The last exit code of that process.
+    pub fn exit_code(self) -> Option<i64> {
+        self.0["State"]["ExitCode"].as_i64()
+    }
+
+    /// Its mounts.
+    pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
+        self.0["MountPoints"].as_object().into_iter().flat_map(|all| all.values()).map(ContainerMount)
+    }
+}

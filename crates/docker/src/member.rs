@@ -1,0 +1,281 @@
+//! Members of a swarm, as managers report them.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use crate::json::{items, owned, text};
+use crate::{Labels, NODE_LABEL, Platform};
+
+states! {
+    /// The role that a member is meant to have.
+    MemberRole {
+        /// It has a copy of the swarm's state, and a vote.
+        Manager = "manager",
+        /// It only runs tasks.
+        Worker = "worker",
+    }
+}
+
+states! {
+    /// Whether a member is meant to run tasks.
+    Availability {
+        /// It gets new tasks.
+        Active = "active",
+        /// Its tasks stay, and it gets no new ones.
+        Pause = "pause",
+        /// Its tasks move away.
+        Drain = "drain",
+    }
+}
+
+states! {
+    /// Whether the managers hear from a member. After an election, it is `Unknown` for a moment and keeps running.
+    MemberState {
+        /// It sends heartbeats.
+        Ready = "ready",
+        /// The managers have given it up.
+        Down = "down",
+        /// It is changing to another manager.
+        Disconnected = "disconnected",
+    }
+}
+
+states! {
+    /// Whether the other managers reach a manager.
+    Reachability {
+        /// They do.
+        Reachable = "reachable",
+        /// They do not.
+        Unreachable = "unreachable",
+    }
+}
+
+/// An item of `/nodes`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Member {
+    id: String,
+    hostname: String,
+    role: MemberRole,
+    availability: Availability,
+    state: MemberState,
+    address: String,
+    labels: Value,
+    /// None for a worker.
+    manager: Option<ManagerStatus>,
+    /// What its engine has said about itself.
+    description: Arc<Value>,
+    #[cfg(feature = "controller")]
+    updated: jiff::Timestamp,
+    json: Arc<Value>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct ManagerStatus {
+    address: String,
+    is_leader: bool,
+    reachability: Reachability,
+}
+
+impl From<Value> for Member {
+    fn from(json: Value) -> Self {
+        let manager = &json["ManagerStatus"];
+        Self {
+            id: owned(&json["ID"]),
+            hostname: owned(&json["Description"]["Hostname"]),
+            role: MemberRole::read(text(&json["Spec"]["Role"])),
+            availability: Availability::read(text(&json["Spec"]["Availability"])),
+            state: MemberState::read(text(&json["Status"]["State"])),
+            address: owned(&json["Status"]["Addr"]),
+            labels: json["Spec"]["Labels"].clone(),
+            manager: manager.is_object().then(|| ManagerStatus {
+                address: owned(&manager["Addr"]),
+                is_leader: manager["Leader"] == true,
+                reachability: Reachability::read(text(&manager["Reachability"])),
+            }),
+            description: Arc::new(json["Description"].clone()),
+            #[cfg(feature = "controller")]
+            updated: crate::swarm::time(&json["UpdatedAt"]),
+            json: Arc::new(json),
+        }
+    }
+}
+
+keeps_json!(Member);
+
+impl Member {
+    /// The items of such a list.
+    pub fn all(list: &Value) -> impl Iterator<Item = Self> {
+        items(list).cloned().map(Self::from)
+    }
+
+    /// Its ID.
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// Its hostname. Several nodes may have the same one.
+    pub fn hostname(&self) -> &str {
+        &self.hostname
+    }
+
+    /// Its name in the inventory.
+    pub fn inventory_name(&self) -> Option<&str> {
+        self.labels().get(NODE_LABEL)
+    }
+
+    /// Its name in the inventory, or else its hostname.
+    pub fn name(&self) -> &str {
+        self.inventory_name().unwrap_or(&self.hostname)
+    }
+
+    /// When its record was last changed. For a node that is down, that is usually when the swarm gave it up.
+    #[cfg(feature = "controller")]
+    pub fn updated(&self) -> jiff::Timestamp {
+        self.updated
+    }
+
+    /// Its labels in the swarm.
+    pub fn labels(&self) -> Labels<'_> {
+        Labels(&self.labels)
+    }
+
+    /// The role that it is meant to have.
+    pub fn role(&self) -> MemberRole {
+        self.role
+    }
+
+    /// Whether it is meant to be a manager.
+    pub fn is_manager(&self) -> bool {
+        self.role == MemberRole::Manager
+    }
+
+    /// Whether it is meant to run tasks.
+    pub fn availability(&self) -> Availability {
+        self.availability
+    }
+
+    /// Whether its tasks have to move away.
+    pub fn is_drained(&self) -> bool {
+        self.availability == Availability::Drain
+    }
+
+    /// Whether its tasks stay as they are.
+    pub fn is_paused(&self) -> bool {
+        self.availability == Availability::Pause
+    }
+
+    /// Whether the managers hear from it.
+    pub fn state(&self) -> MemberState {
+        self.state
+    }
+
+    /// Whether the managers have given it up.
+    pub fn is_down(&self) -> bool {
+        self.state == MemberState::Down
+    }
+
+    /// Whether it gets new tasks.
+    pub fn takes_tasks(&self) -> bool {
+        self.availability == Availability::Active && !self.is_down()
+    }
+
+    /// Its IP address as the managers see it. Managers sometimes report `0.0.0.0` as their own.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
+    /// The address and the port of a manager. Empty for a worker.
+    pub fn manager_address(&self) -> &str {
+        self.manager.as_ref().map_or("", |manager| &manager.address)
+    }
+
+    /// Whether it leads the swarm.
+    pub fn is_leader(&self) -> bool {
+        self.manager.as_ref().is_some_and(|manager| manager.is_leader)
+    }
+
+    /// None for a worker.
+    pub fn reachability(&self) -> Option<Reachability> {
+        self.manager.as_ref().map(|manager| manager.reachability)
+    }
+
+    /// Its memory in bytes. None if it has not reported that yet.
+    pub fn memory(&self) -> Option<u64> {
+        self.description["Resources"]["MemoryBytes"].as_u64()
+    }
+
+    /// Its architecture and system.
+    pub fn platform(&self) -> Platform<'_> {
+        Platform(&self.description["Platform"])
+    }
+
+    /// The labels of its engine.
+    pub fn engine_labels(&self) -> Labels<'_> {
+        Labels(&self.description["Engine"]["Labels"])
+    }
+
+    /// The version of its engine.
+    pub fn engine_version(&self) -> &str {
+        text(&self.description["Engine"]["EngineVersion"])
+    }
+
+    /// The names of its volume plugins.
+    pub fn volume_plugins(&self) -> Vec<&str> {
+        self.plugins("Volume")
+    }
+
+    /// The names of its log drivers.
+    pub fn log_drivers(&self) -> Vec<&str> {
+        self.plugins("Log")
+    }
+
+    fn plugins(&self, kind: &str) -> Vec<&str> {
+        let plugins = items(&self.description["Engine"]["Plugins"]).filter(|plugin| plugin["Type"] == kind);
+        plugins.filter_map(|plugin| plugin["Name"].as_str()).collect()
+    }
+
+    /// Whether the swarm's current root has signed its certificate. None if either of them has not reported its root.
+    pub fn has_root_of(&self, swarm: crate::ClusterInfo<'_>) -> Option<bool> {
+        let is_reported = |root: &Value| root.as_object().is_some_and(|fields| !fields.is_empty());
+        let own = &self.description["TLSInfo"];
+        (is_reported(own) && is_reported(swarm.root())).then(|| own == swarm.root())
+    }
+}
+
+/// Changes for a forecast. They do not reach the swarm.
+impl Member {
+    /// Gives it a label.
+    pub fn set_label(&mut self, key: &str, value: &str) {
+        self.edit(|json| json["Spec"]["Labels"][key] = value.into());
+    }
+
+    /// Takes a label from it.
+    pub fn remove_label(&mut self, key: &str) {
+        self.edit(|json| {
+            if let Some(labels) = json["Spec"]["Labels"].as_object_mut() {
+                labels.remove(key);
+            }
+        });
+    }
+
+    /// Gives it another role.
+    pub fn set_role(&mut self, role: MemberRole) {
+        self.edit(|json| json["Spec"]["Role"] = role.as_str().into());
+    }
+
+    /// Drains, pauses or activates it.
+    pub fn set_availability(&mut self, availability: Availability) {
+        self.edit(|json| json["Spec"]["Availability"] = availability.as_str().into());
+    }
+
+    /// A node that is going to join, and has the platform of this one.
+    pub fn newcomer(&self, name: &str, role: MemberRole) -> Self {
+        Self::from(json!({
+            "ID": name,
+            "Spec": {"Role": role.as_str(), "Availability": "active", "Labels": {NODE_LABEL: name}},
+            "Status": {"State": "ready"},
+            "Description": {"Hostname": name, "Platform": self.platform().0},
+        }))
+    }
+}

@@ -1,0 +1,87 @@
+//! The template of a service's tasks.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::{ConfigKind, duration};
+use crate::json::{items, text, texts};
+
+view! {
+    /// What a task runs.
+    Template
+}
+
+impl<'a> Template<'a> {
+    /// The image.
+    pub fn image(self) -> &'a str {
+        text(&self.container()["Image"])
+    }
+
+    /// `USER` or `USER:GROUP`. Empty for that of the image.
+    pub fn user(self) -> &'a str {
+        text(&self.container()["User"])
+    }
+
+    /// The names and the values of its variables.
+    pub fn variables(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        texts(&self.container()["Env"]).filter_map(|variable| variable.split_once('='))
+    }
+
+    /// Whether it sets a health check. Its image may have one too.
+    pub fn has_health_check(self) -> bool {
+        self.container()["Healthcheck"]["Test"][0].as_str().is_some_and(|kind| kind != "NONE")
+    }
+
+    /// How long a task may take to stop.
+    pub fn stop_grace_period(self) -> Option<Duration> {
+        duration(&self.container()["StopGracePeriod"])
+    }
+
+    /// Its log driver. Empty for that of the engine.
+    pub fn log_driver(self) -> &'a str {
+        text(&self.0["LogDriver"]["Name"])
+    }
+
+    /// The IDs or names of its networks.
+    pub fn networks(self) -> impl Iterator<Item = &'a str> {
+        items(&self.0["Networks"]).filter_map(|network| network["Target"].as_str())
+    }
+
+    /// The name and the ID of each config or secret that it uses.
+    pub fn uses(self, kind: ConfigKind) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let (list, name, id) = kind.fields();
+        items(&self.container()[list]).map(move |one| (text(&one[name]), text(&one[id])))
+    }
+
+    /// Whether a task that ends without an error gets a successor.
+    pub fn restarts_after_success(self) -> bool {
+        !["none", "on-failure"].contains(&text(&self.0["RestartPolicy"]["Condition"]))
+    }
+
+    /// Whether a task that fails may get none.
+    pub fn has_limited_restarts(self) -> bool {
+        let policy = &self.0["RestartPolicy"];
+        policy["Condition"] == "none" || policy["MaxAttempts"].as_u64() > Some(0)
+    }
+
+    /// The pause before each restart.
+    pub fn restart_delay(self) -> Option<Duration> {
+        duration(&self.0["RestartPolicy"]["Delay"])
+    }
+
+    /// Whether both are the same, apart from their placement.
+    pub fn is_same(self, other: Template<'_>) -> bool {
+        let parts = ["ForceUpdate", "ContainerSpec", "Resources", "RestartPolicy", "Networks", "LogDriver"];
+        parts.iter().all(|key| self.0[key] == other.0[key])
+    }
+
+    /// A number that grows with each restart of the service.
+    pub fn restarts(self) -> u64 {
+        self.0["ForceUpdate"].as_u64().unwrap_or_default()
+    }
+
+    pub(super) fn container(self) -> &'a Value {
+        &self.0["ContainerSpec"]
+    }
+}

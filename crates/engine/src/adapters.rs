@@ -1,0 +1,28 @@
+//! Promised methods that return raw JSON. Rust wants a method in the crate of its type; all other adapters are in
+//! `src/adapters/`. The program calls none of them.
+
+// So clippy fails if the program calls one, and users of the library get no warning.
+#![cfg_attr(clippy, deprecated = "only for programs that use the library")]
+#![cfg_attr(clippy, expect(deprecated, reason = "adapters use each other"))]
+
+use serde_json::Value;
+use skep_stack::adapters::Observed;
+
+use crate::{Api, Error};
+
+impl Api {
+    /// Lists the services, tasks and nodes. The engine must be a manager.
+    pub async fn running(&self) -> Result<Observed, Error> {
+        self.task_snapshot().await.map(Observed::from)
+    }
+
+    /// The networks of the swarm.
+    pub async fn networks(&self) -> Result<Vec<Value>, Error> {
+        Ok(self.swarm_networks().await?.iter().map(|network| network.json().clone()).collect())
+    }
+
+    /// All containers, also the stopped ones.
+    pub async fn containers(&self) -> Result<Vec<Value>, Error> {
+        self.list("list the containers", "/containers/json?all=1").await
+    }
+}

@@ -1,0 +1,44 @@
+//! Pins services to the node that has their files. No task stops for that.
+
+use std::time::Duration;
+
+use skep_agent::backup::folders::label_key;
+use skep_docker::Spec;
+use skep_engine::{Engine, Error};
+use skep_plan::cluster::volume_labels::Place;
+use skep_stack::pins::Pin;
+
+use super::Manager;
+
+impl Manager {
+    /// Labels the nodes, and then constrains those of the services that exist.
+    pub async fn add_pins(&self, pins: &[Pin]) -> Result<(), Error> {
+        for pin in pins {
+            self.label_here(&pin.node_id, &pin.volumes).await?;
+        }
+        for service in pins.iter().flat_map(|pin| &pin.services) {
+            match self.pin(service, |spec| Pin::constrain(pins, spec)).await {
+                Err(Error::Refused { status: 404, .. }) => {}
+                pinned => pinned?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn label_here(&self, node_id: &str, volumes: &[String]) -> Result<(), Error> {
+        let labels = volumes.iter().map(|volume| (label_key(volume), Place::Here.to_string())).collect();
+        Engine::connect(self.api.apart()).await?.set_labels(node_id, &labels, &[].into()).await.map(drop)
+    }
+
+    pub(in crate::apply) async fn pin(&self, service: &str, add: impl Fn(&mut Spec)) -> Result<(), Error> {
+        let running = self.service(service).await?;
+        let mut spec = running.spec().clone();
+        add(&mut spec);
+        if spec != *running.spec() {
+            self.send(Some(&running), spec, None).await?;
+            // The swarm must see that the tasks are right as they are, before a label changes.
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,84 @@
+//! The one collector of facts about tasks. Every command gets its decision here, so no command can leave a question out. A
+//! deployment also brings what it has read to make its plan, for the safeguards of its files.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::join;
+use skep_agent::server::task_files::TaskFiles;
+use skep_inventory::model::NodeName;
+use skep_volumes::Catalog;
+use skep_volumes::left_behind::Departure;
+
+use crate::decision::is_refused_early;
+use crate::{Decision, Facts, GateInput, ImageQuestion, Obstacles, Paths, Subject, Survey, check};
+
+/// Answers the questions of the gate. An answer leaves out the nodes that could not be asked.
+#[expect(async_fn_in_trait, reason = "a run stays on one thread")]
+pub trait Source {
+    /// What the tasks of these services have on these nodes. Every login may ask that.
+    async fn task_files(
+        &self,
+        services: &[&str],
+        nodes: &BTreeSet<NodeName>,
+    ) -> BTreeMap<NodeName, TaskFiles>;
+
+    /// Looks for these paths. The limited login of `skep serve` cannot.
+    async fn survey(&self, paths: &Paths) -> BTreeMap<NodeName, Survey>;
+
+    /// The volumes of the nodes that leave, with their backups.
+    async fn catalog(&self, departures: BTreeMap<NodeName, Departure>) -> Option<Catalog>;
+
+    /// Which of these images a node neither has nor can get.
+    async fn unobtainable(&self, questions: &[ImageQuestion]) -> Obstacles;
+}
+
+/// Collects the facts that a plan concerns, and lets all safeguards judge it.
+pub async fn decide<P: Subject>(plan: &P, mut input: GateInput<'_>, source: &impl Source) -> Decision<P> {
+    if !is_refused_early(plan, input.origin) {
+        collect(plan, &mut input, source).await;
+    }
+    check(plan, &input)
+}
+
+pub(crate) async fn collect(plan: &impl Subject, input: &mut GateInput<'_>, source: &impl Source) {
+    let forecast = plan.forecast(input, &plan.own_pins());
+    let (services, nodes) = forecast.stopping();
+    for (node, files) in source.task_files(&services, &nodes).await {
+        input.facts.add_surroundings(&node, &files);
+        input.facts.files.insert(node, files);
+    }
+    let departures = forecast.departures();
+    if !departures.is_empty() {
+        input.facts.catalog = source.catalog(departures).await;
+    }
+
+    // The files decide which services get a pin. Only then is it known where tasks go, and what they need there.
+    let first = check(plan, input);
+    let (questions, paths) = first.open_questions();
+    if questions.is_empty() && paths.is_empty() {
+        return;
+    }
+    let (unobtainable, surveys) = join(source.unobtainable(questions), source.survey(paths)).await;
+    input.facts.unobtainable = unobtainable;
+    // A node that gives no survey, as to the limited login, still reports its hardware with the files of no task.
+    let is_unread =
+        |node: &&NodeName| !surveys.contains_key(node) && !input.facts.hardware.contains_key(node);
+    let unread = paths.keys().filter(is_unread).cloned().collect();
+    for (node, files) in source.task_files(&[], &unread).await {
+        input.facts.add_surroundings(&node, &files);
+    }
+    for (node, Survey { absent, hardware }) in surveys {
+        input.facts.absent.insert(node.clone(), absent);
+        input.facts.hardware.insert(node, hardware);
+    }
+}
+
+impl Facts {
+    /// Takes what a node says about its paths without being asked for any. A survey replaces that.
+    fn add_surroundings(&mut self, node: &NodeName, files: &TaskFiles) {
+        self.absent.entry(node.clone()).or_default().extend(files.lost_binds.clone());
+        if let Some(hardware) = &files.hardware {
+            self.hardware.insert(node.clone(), hardware.clone());
+        }
+    }
+}

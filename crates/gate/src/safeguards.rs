@@ -1,0 +1,71 @@
+//! Each promise about running services. A safeguard reads the input, and adds work, a warning or a refusal to the verdict.
+
+pub(crate) mod address;
+pub mod anonymous;
+mod binds;
+mod compose_files;
+mod data;
+mod hardware;
+pub(crate) mod image;
+mod left_behind;
+mod nodes;
+mod old_containers;
+mod place;
+mod placed_files;
+mod replaced_data;
+mod switch_back;
+mod switch_forth;
+mod unpinned;
+mod writer;
+
+use crate::deployment::Draft;
+use crate::{Forecast, GateInput, Origin, Verdict, switch};
+
+/// The safeguards that judge compose files. They come first: if one refuses, no task stops.
+pub(crate) const OF_FILES: [FileSafeguard; 9] = [
+    FileSafeguard::Deployment(compose_files::warn_of_data),
+    FileSafeguard::Deployment(compose_files::judge_writers),
+    FileSafeguard::Deployment(compose_files::explain_waits),
+    FileSafeguard::Deployment(compose_files::refuse_taken_devices),
+    FileSafeguard::Deployment(nodes::judge_hosts),
+    FileSafeguard::Deployment(nodes::refuse_missing_plugins),
+    FileSafeguard::Deployment(compose_files::add_notes),
+    FileSafeguard::Deployment(switch_forth::judge),
+    FileSafeguard::SwitchBack(switch_back::judge),
+];
+
+/// The safeguards that judge what any plan does to tasks. The first one adds pins, and the others see the forecast with them.
+pub(crate) const OF_TASKS: [TaskSafeguard; 13] = [
+    data::judge,
+    replaced_data::judge,
+    unpinned::judge,
+    left_behind::judge,
+    place::judge,
+    image::judge,
+    anonymous::judge,
+    old_containers::judge,
+    writer::judge,
+    hardware::judge,
+    binds::judge,
+    placed_files::judge,
+    address::judge,
+];
+
+pub(crate) type TaskSafeguard = fn(&GateInput<'_>, &Forecast, &mut Verdict);
+
+/// A safeguard for the plans of one origin.
+#[derive(Clone, Copy)]
+pub(crate) enum FileSafeguard {
+    Deployment(fn(&Draft<'_>, &mut Verdict)),
+    SwitchBack(fn(&switch::Input<'_>, &mut Verdict)),
+}
+
+impl FileSafeguard {
+    pub(crate) fn judge(self, origin: Origin<'_>, verdict: &mut Verdict) {
+        match (self, origin) {
+            (Self::Deployment(judge), Origin::Deployment(draft)) => judge(draft, verdict),
+            (Self::SwitchBack(judge), Origin::SwitchBack(input)) => judge(input, verdict),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! Safeguard: each task that stops has a place for its successor, or the plan says that it has none.
+//!
+//! It writes the table of interruptions. A service that stays down is a refusal if the plan changes that service itself, and a
+//! warning if a change of nodes takes its place away. A drain or a shutdown only gets its row.
+
+use std::fmt;
+use std::time::Duration;
+
+use skep_base::words::list;
+use skep_docker::{NODE_LABEL, Spec};
+use skep_plan::plan::task_effect::{Absence, Interruption};
+use skep_stack::health::is_shut_down;
+use skep_stack::placement::{Unfit, required_label, unfit};
+use skep_stack::plan::advice;
+use skep_stack::slow_stop::risky_grace;
+use skep_stack::{networks, pins};
+
+use super::data::how_to_move;
+use crate::forecast::{Cause, Disruption, Forecast, Nodes, places};
+use crate::{GateInput, Verdict};
+
+pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
+    for one in forecast.with_stopping_tasks() {
+        let (what, downtime) = fate(input, forecast, one, verdict);
+        verdict.table.push(Interruption {
+            service: one.service.clone(),
+            what,
+            downtime: downtime.to_string(),
+        });
+    }
+    verdict.table.sort_by(|one, other| one.service.cmp(&other.service));
+    // No task finds a place in a network that the next engines cannot allocate.
+    if forecast.loses_ipv6 {
+        verdict.warnings.extend(input.swarm.networks.iter().filter_map(networks::ipv6_warning));
+    }
+}
+
+/// How long no task of a service runs.
+enum Downtime {
+    None,
+    AtMostAMoment,
+    AMoment,
+    UntilItsTaskHasEnded(Duration),
+    UntilItsDataAreThere,
+    UntilItsReplacementRuns,
+    PartOfThisRun,
+    UntilStart,
+    UntilActivated(String),
+    UntilFixed,
+    ForGood,
+}
+
+/// What happens to a service, for people, and how long it is down.
+fn fate(
+    input: &GateInput<'_>,
+    forecast: &Forecast,
+    one: &Disruption,
+    verdict: &mut Verdict,
+) -> (String, Downtime) {
+    let Some(next) = &one.next else {
+        return match forecast.replacement(one) {
+            Some(new) => (format!("is removed; {} starts", new.name()), Downtime::UntilItsReplacementRuns),
+            None => ("is removed".to_owned(), Downtime::ForGood),
+        };
+    };
+    if forecast.ends_swarm() {
+        return ("ends with the swarm".to_owned(), Downtime::ForGood);
+    }
+    if next.is_off() {
+        return ("stops: it has 0 replicas".to_owned(), Downtime::ForGood);
+    }
+    if one.ends_on.is_empty() {
+        return stays_down(input, forecast, one, next, verdict);
+    }
+    if one.leaves_all_its_nodes() {
+        verdict.moved.insert(one.service.clone());
+    }
+    let (what, downtime) = match one.cause {
+        Cause::Data => after_its_data(one),
+        Cause::Specification => after_its_update(one, next),
+        Cause::Node(_) | Cause::Constraint => after_a_change_of_nodes(one, next),
+    };
+    // The next task waits for one that is slow to stop.
+    match (downtime, one.before.as_ref().and_then(risky_grace)) {
+        (Downtime::AMoment, Some(grace)) => (what, Downtime::UntilItsTaskHasEnded(grace)),
+        (downtime, _) => (what, downtime),
+    }
+}
+
+fn after_its_data(one: &Disruption) -> (String, Downtime) {
+    let what =
+        if one.leaves_all_its_nodes() { moves(one) } else { format!("stops on {}", all(&one.stops_on)) };
+    (what, Downtime::UntilItsDataAreThere)
+}
+
+fn after_its_update(one: &Disruption, next: &Spec) -> (String, Downtime) {
+    if one.leaves_all_its_nodes() {
+        return (moves(one), Downtime::AMoment);
+    }
+    if one.shrinks() {
+        return ("loses tasks".to_owned(), Downtime::AtMostAMoment);
+    }
+    if one.has_spare() || !pins::is_single(next) || next.updates_start_first() {
+        return ("restarts as its `update_config` says".to_owned(), Downtime::AtMostAMoment);
+    }
+    ("restarts".to_owned(), Downtime::AMoment)
+}
+
+fn after_a_change_of_nodes(one: &Disruption, next: &Spec) -> (String, Downtime) {
+    let from = all(&one.stops_on);
+    if matches!(one.cause, Cause::Node(_)) && one.is_ever_without_node && one.new_nodes().is_empty() {
+        return (format!("waits until {from} is back"), Downtime::PartOfThisRun);
+    }
+    let what = if next.is_global() && one.stops_on.is_subset(&one.ends_on) {
+        format!("restarts on {from}")
+    } else if next.is_global() && !one.leaves_all_its_nodes() {
+        format!("loses its task on {from}")
+    } else if one.has_spare() {
+        format!("moves its tasks away from {from}")
+    } else if one.stops_on.len() > 1 {
+        format!("{}, maybe more than once", moves(one))
+    } else {
+        moves(one)
+    };
+    (what, if one.has_spare() { Downtime::None } else { Downtime::AMoment })
+}
+
+fn stays_down(
+    input: &GateInput<'_>,
+    forecast: &Forecast,
+    one: &Disruption,
+    next: &Spec,
+    verdict: &mut Verdict,
+) -> (String, Downtime) {
+    let home = one.runs_on.first().map_or("", |node| &node.0);
+    // A shutdown or a drain is meant to stop it, so there is no warning.
+    if one.cause == Cause::Node(Absence::UntilStart) {
+        return ("stops".to_owned(), Downtime::UntilStart);
+    }
+    if one.cause == Cause::Node(Absence::UntilActivated) {
+        return (format!("waits until {home} is back"), Downtime::UntilActivated(home.to_owned()));
+    }
+    let (cause, help) = why_no_place(input, forecast, one, next, home);
+    let finding = advice(format!("{} stays down: {cause}", one.service), help);
+    if one.cause == Cause::Specification {
+        verdict.refusals.push(finding);
+    } else {
+        verdict.warnings.push(finding);
+    }
+    (format!("stays down: {cause}"), Downtime::UntilFixed)
+}
+
+/// The cause, and what helps.
+fn why_no_place(
+    input: &GateInput<'_>,
+    forecast: &Forecast,
+    one: &Disruption,
+    next: &Spec,
+    home: &str,
+) -> (String, String) {
+    let unpinned = pins::unpinned(next);
+    match unfit(&unpinned, &forecast.members) {
+        Some(Unfit::Constraint(text)) => return unmet(&text),
+        Some(Unfit::Combination) => {
+            return (
+                "no node meets all its constraints".to_owned(),
+                "change its constraints first".to_owned(),
+            );
+        }
+        None => {}
+    }
+    // Without its pin, it would have a node.
+    if unfit(next, &forecast.members).is_some()
+        && let Some(volume) = pins::of(next).first()
+        && let Some(other) = places(&unpinned, &forecast.members).first()
+    {
+        // A node that lacks a label now cannot take the service yet.
+        let when = if one.cause == Cause::Constraint { "afterwards" } else { "before this" };
+        return (
+            format!("{volume} is on {home}"),
+            format!("{when}, {}", how_to_move(input, volume, &other.0)),
+        );
+    }
+    if is_shut_down(input.swarm) {
+        return ("the swarm is shut down".to_owned(), "run `skep start` first".to_owned());
+    }
+    ("none of its nodes takes tasks".to_owned(), "activate one first: `skep node activate NODE`".to_owned())
+}
+
+/// The cause and the help for a constraint that no node meets.
+fn unmet(constraint: &str) -> (String, String) {
+    let general = format!("let another node meet `{constraint}`, or take that constraint from the service");
+    let Some((key, value)) = required_label(constraint) else {
+        return (format!("no node meets `{constraint}`"), general);
+    };
+    let for_a_name = format!(
+        "its compose file needs the new name of the node, or another node, in the place of `{constraint}`; it then starts \
+         with the next deployment, as at the end of `skep up`"
+    );
+    (format!("no node has the label {key}={value}"), if key == NODE_LABEL { for_a_name } else { general })
+}
+
+fn moves(one: &Disruption) -> String {
+    let nodes = Vec::from_iter(one.new_nodes().into_iter().map(|node| node.0));
+    match &nodes[..] {
+        [first, second, third] => format!("moves to {first}, {second} or {third}"),
+        [] | [_] | [_, _] => format!("moves to {}", nodes.join(" or ")),
+        _ => "moves to another node".to_owned(),
+    }
+}
+
+fn all(nodes: &Nodes) -> String {
+    if nodes.len() > 3 { format!("{} nodes", nodes.len()) } else { list(&Vec::from_iter(nodes)) }
+}
+
+impl fmt::Display for Downtime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::None => write!(f, "none"),
+            Self::AtMostAMoment => write!(f, "at most a moment"),
+            Self::AMoment => write!(f, "a moment"),
+            Self::UntilItsTaskHasEnded(grace) => {
+                write!(f, "until its task has ended, at most {} s", grace.as_secs())
+            }
+            Self::UntilItsDataAreThere => write!(f, "until its data are there"),
+            Self::UntilItsReplacementRuns => write!(f, "until that one runs"),
+            Self::PartOfThisRun => write!(f, "a part of this run"),
+            Self::UntilStart => write!(f, "until `skep start`"),
+            Self::UntilActivated(node) => write!(f, "until `skep node activate {node}`"),
+            Self::UntilFixed => write!(f, "until you fix that"),
+            Self::ForGood => write!(f, "for good"),
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Pins services to their data outside of a deployment.
+
+use std::time::Duration;
+
+use skep_agent::backup::Presence;
+use skep_base::words::list;
+use skep_docker::{Service, Spec};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Host;
+use skep_plan::cluster::volume_backups::after_restore;
+use skep_plan::cluster::volume_labels::{Place, all_places};
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_stack::local_files::data_of;
+use skep_stack::pins;
+use skep_volumes::{listing, new_pins, renames, restored};
+
+use super::catalog::{self, History};
+use crate::run::connections::Connections;
+use crate::run::execute;
+use crate::run::manager;
+use crate::run::options::Caller;
+use crate::run::workflow::Workflow;
+
+/// Pins services to the machines that have got their volumes back. Returns whether that is done.
+pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
+    let backups =
+        flow.fleet.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.backup.as_deref()?)));
+    let entries = || backups.clone().flat_map(|(_, has)| has.state.volumes.values());
+    let is_open = entries().any(|it| it.presence == Presence::Restored)
+        || all_places(&flow.view()).any(|(.., place)| place == Place::Lost);
+    // A restore in this run has done what it could. What it has left makes the run fail.
+    if !flow.accounts.is_empty() && !flow.run.choices.no_restore {
+        let left: Vec<_> =
+            backups.clone().flat_map(|(node, has)| after_restore(node, has, |_| true)).collect();
+        left.into_iter().for_each(|finding| finding.merge_into(&mut flow.findings));
+    }
+    // A machine that had its backups before this run may have been removed or replaced since.
+    let is_back = |node: &&NodeName| {
+        flow.fleet.hosts.get(node).is_some_and(|Host { facts, .. }| {
+            let began = Duration::from_millis(facts.clock.unix_ms.unsigned_abs())
+                .saturating_sub(flow.run.begun.elapsed());
+            facts.backup.as_ref().is_some_and(|has| has.state.ran < began.as_secs())
+        })
+    };
+    let claim = |node: &NodeName| Step { node: node.clone(), action: Action::Backup(BackupAction::Claim) };
+    let claims = Plan::of(PhaseName::Backup, flow.fleet.joined.iter().filter(is_back).map(claim).collect());
+    if !claims.is_empty() {
+        execute::unasked(flow, claims).await;
+        flow.look_again().await;
+    }
+    let Some(via) = flow.view().manager().filter(|_| is_open) else { return true };
+    let plan = restored::plan(&catalog::read(flow.connections(), History::Whole).await, &via);
+    // The user has agreed to the restore. Without these steps, the services could start with empty volumes.
+    plan.is_empty() || execute::unasked(flow, plan).await
+}
+
+/// Names the stacks that run and are not in the inventory. With backups, returns the plan that pins their services, if
+/// there is something to do or to ask.
+pub(crate) async fn plan_for_others(connections: Connections<'_>) -> Option<Plan> {
+    let (inventory, common) = (connections.run.inventory, connections.run.common);
+    if common.caller != Caller::User
+        || !common.limit.is_empty()
+        || (inventory.stacks.is_empty() && inventory.backup.is_none())
+    {
+        return None;
+    }
+    let swarm = manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok()?;
+    let mut others = renames::outside(&swarm, inventory);
+    others.retain(|name| inventory.stacks.iter().all(|stack| stack.was.as_deref() != Some(name)));
+    if let Some(first) = others.first().filter(|_| !inventory.stacks.is_empty()) {
+        let names = list(&Vec::from_iter(&others));
+        connections.run.note(&format!(
+            "not in the inventory, but still running: {names}; `skep stack import {first}` adds a stack, and `skep stack rm {first}` removes it"
+        ));
+    }
+    let is_other = |spec: &&Spec| spec.labels().stack().is_some_and(|stack| others.contains(stack));
+    let specs: Vec<_> =
+        swarm.services.iter().map(|service| service.spec()).filter(is_other).cloned().collect();
+    let mut volumes = new_pins::wanted(&specs, &swarm, inventory);
+    let is_pinned = |volume: &String| {
+        specs.iter().any(|spec| data_of(spec).any(|own| own == *volume) && pins::of(spec).contains(volume))
+    };
+    volumes.retain(|volume| inventory.backup.is_some() && !is_pinned(volume));
+    let via = connections.view().manager().filter(|_| !volumes.is_empty())?;
+    let catalog = catalog::for_deployment(connections, &swarm, &Vec::from_iter(volumes.clone()), &[]).await;
+    Some(new_pins::of_running(&volumes, &catalog, &via)).filter(|plan| *plan != Plan::default())
+}
+
+/// A node that has joined may lack the data that its services need.
+async fn name_waiting(connections: Connections<'_>) {
+    let is_followed = |service: &Service| !pins::of(service.spec()).is_empty();
+    if let Some(manager) =
+        manager::of(connections.run, connections.fleet).filter(|_| !connections.fleet.joined.is_empty())
+        && manager.task_snapshot().await.is_ok_and(|swarm| swarm.services.iter().any(is_followed))
+    {
+        for finding in listing::missed(&catalog::read(connections, History::OfNodesThatAnswer).await) {
+            connections.run.note(&format!("{}; {}", finding.message, finding.help()));
+        }
+    }
+}
+
+/// Shows the plan for the other stacks, asks and executes it. Returns whether that is done.
+pub(in crate::run) async fn pin_others(flow: &mut Workflow<'_>) -> bool {
+    name_waiting(flow.connections()).await;
+    match plan_for_others(flow.connections()).await {
+        Some(plan) => execute::whole(flow, plan).await,
+        None => true,
+    }
+}
