@@ -70,7 +70,7 @@ pub(crate) async fn back_up(
             ),
         );
     }
-    let specs = catalog.swarm.services.iter().map(|service| service.spec());
+    let specs = catalog.swarm.specs();
     plan.warn(folders::warning(specs, &inventory).filter(|_| names.is_empty()));
     // A backup takes nothing away, so only the loss of a safeguard needs a question.
     if purpose == Purpose::Forced {

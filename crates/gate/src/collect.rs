@@ -68,13 +68,13 @@ pub(crate) async fn collect(plan: &impl Subject, input: &mut GateInput<'_>, sour
         input.facts.add_surroundings(&node, &files);
     }
     for (node, Survey { absent, hardware }) in surveys {
-        input.facts.absent.insert(node.clone(), absent);
+        input.facts.absent.entry(node.clone()).or_default().extend(absent);
         input.facts.hardware.insert(node, hardware);
     }
 }
 
 impl Facts {
-    /// Takes what a node says about its paths without being asked for any. A survey replaces that.
+    /// Takes what a node says about its paths without being asked for any.
     fn add_surroundings(&mut self, node: &NodeName, files: &TaskFiles) {
         self.absent.entry(node.clone()).or_default().extend(files.lost_binds.clone());
         if let Some(hardware) = &files.hardware {

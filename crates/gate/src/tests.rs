@@ -1,5 +1,6 @@
 //! A home in which each safeguard has something to lose on n2.
 
+mod binds;
 mod commands;
 mod placed_files;
 mod writers;

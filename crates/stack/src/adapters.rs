@@ -10,7 +10,7 @@ use serde_json::Value;
 use skep_docker::{Container, Info, Member, Service, StoredImage, SwarmSnapshot, Task, read_all};
 use skep_plan::cluster::{Finding, NextCommand};
 
-use crate::health::{Assessment, CREATE_THE_PATH, Cause, ServiceHealth, is_shut_down};
+use crate::health::{Assessment, CREATE_THE_PATH, Cause, ServiceHealth, TRIES_AGAIN, is_shut_down};
 use crate::image_needs::Need;
 use crate::image_store::{Store, Stored};
 
@@ -131,7 +131,7 @@ impl ServiceHealth {
             return NextCommand::Restart(self.service.clone()).to_string();
         }
         if self.reason.contains("bind source path does not exist") {
-            return CREATE_THE_PATH.to_owned();
+            return format!("{CREATE_THE_PATH}; {TRIES_AGAIN}");
         }
         self.general_help()
     }

@@ -13,7 +13,7 @@ use super::pins;
 use super::placement::{Unfit, eligible, may_start_on, unfit};
 use super::replicas::{NEXT_TRY, Replica, Replicas};
 pub(crate) use cause::{Cause, Progress, went_down};
-use cause::{NoPlace, Stop, TaskFailure};
+use cause::{MissingPath, NoPlace, Stop, TaskFailure};
 
 /// How long a task must run before it counts, unless a deploy follows `update_config.monitor`.
 pub(super) const MONITOR: Duration = Duration::from_secs(5);
@@ -85,8 +85,8 @@ impl ServiceHealth {
 }
 
 /// The help if a task binds a path that its node lacks.
-pub(crate) const CREATE_THE_PATH: &str =
-    "copy or create that path on the node of the task; the swarm tries again by itself";
+pub(crate) const CREATE_THE_PATH: &str = "copy or create that path on the node of the task";
+pub(crate) const TRIES_AGAIN: &str = "the swarm tries again by itself";
 
 /// How a service is at one moment, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,12 +117,21 @@ impl Assessment {
     /// An error about the service with this statement, and with the help that follows from its cause.
     pub fn finding_with(&self, statement: String) -> Finding {
         let next = self.next_command();
-        let help = match &next {
-            Some(command) => command.to_string(),
-            None if self.cause.lacks_bound_path() => CREATE_THE_PATH.to_owned(),
-            None => self.health.general_help(),
-        };
+        let help = next.as_ref().map_or_else(|| self.help_without_command(), NextCommand::to_string);
         Finding { next: next.map(Box::new), ..Finding::of_service(&self.health.service, statement, help) }
+    }
+
+    fn help_without_command(&self) -> String {
+        let cure = match self.cause.missing_path() {
+            Some(MissingPath::Device) => "connect that device to the node of the task",
+            Some(MissingPath::FileOrFolder) => CREATE_THE_PATH,
+            None => return self.health.general_help(),
+        };
+        if self.health.condition == Condition::Stopped {
+            // The swarm starts the failed task again, but does not go on with the update.
+            return format!("{cure}; then {}", self.health.general_help());
+        }
+        format!("{cure}; {TRIES_AGAIN}")
     }
 
     fn next_command(&self) -> Option<NextCommand> {
@@ -179,12 +188,12 @@ impl Replicas<'_> {
         if old == 0 && running >= self.wanted {
             return None;
         }
-        Some(Cause::UpdateStopped {
-            stop,
-            old,
-            running,
-            failure: self.failed_in_update().map(TaskFailure::of),
-        })
+        // The failure that has stopped the update may be long ago. If a task has no node now, that comes first.
+        let task = match self.states().first() {
+            Some((Replica::Unplaced, task)) => Some(*task),
+            _ => self.failed_in_update(),
+        };
+        Some(Cause::UpdateStopped { stop, old, running, failure: task.map(TaskFailure::of) })
     }
 
     /// Why the update does not go on. It waits for each new task to start or fail, and a node that is down reports neither.

@@ -105,25 +105,33 @@ impl<'c> Hold<'c> {
                 let message = format!("{} is not a member of the swarm", self.target);
                 return Err(Finding::of(self.target, message, "run `skep up`"));
             };
-            let (free, member) =
-                (pins::without(spec, &[self.volumes, &self.siblings].concat()), std::slice::from_ref(member));
-            if let Some(unfit) = unfit(&free, member) {
-                let cause = match unfit {
-                    Unfit::Constraint(text) => format!("it does not meet the constraint `{text}`"),
-                    Unfit::Combination => "the image is not made for its architecture".to_owned(),
-                };
-                let help = format!(
-                    "if a constraint only keeps it with its data, replace it by `{}` and deploy the stack",
-                    pins::constraint(&self.volumes[0])
-                );
-                return Err(Finding::new(
-                    &[],
-                    format!("{} cannot run on {}: {cause}", service.name(), self.target),
-                    help,
-                ));
+            let free = pins::without(spec, &[self.volumes, &self.siblings].concat());
+            if let Some(unfit) = unfit(&free, std::slice::from_ref(member)) {
+                return Err(self.cannot_run(service, &unfit));
             }
         }
         Ok(())
+    }
+
+    fn cannot_run(&self, service: &Service, unfit: &Unfit) -> Finding {
+        let target = self.target;
+        let cause = match unfit {
+            Unfit::Constraint(text) => format!("it does not meet the constraint `{text}`"),
+            Unfit::Combination => "the image is not made for its architecture".to_owned(),
+        };
+        let help = match unfit {
+            // skep has written this constraint, for the `devices` of the compose file.
+            Unfit::Constraint(text) if text.contains(skep_inventory::hardware::LABEL) => {
+                format!(
+                    "plug its device into {target}, list it under `devices` of {target}, and run `skep up`"
+                )
+            }
+            _ => format!(
+                "if a constraint only keeps it with its data, replace it by `{}` and deploy the stack",
+                pins::constraint(&self.volumes[0])
+            ),
+        };
+        Finding::new(&[], format!("{} cannot run on {target}: {cause}", service.name()), help)
     }
 
     /// Fails if the containers on a node would not stop, or would lose data if they did.

@@ -19,7 +19,7 @@ pub fn outside<'o>(swarm: &'o SwarmSnapshot, inventory: &Inventory) -> BTreeSet<
 
 /// The running services with this key in their files, each with its stack.
 fn with_key<'o>(key: &'o str, swarm: &'o SwarmSnapshot) -> impl Iterator<Item = (&'o str, &'o Spec)> {
-    let specs = swarm.services.iter().map(|service| service.spec());
+    let specs = swarm.specs();
     specs.filter_map(move |spec| {
         Some((spec.labels().stack().filter(|stack| spec.name() == format!("{stack}_{key}"))?, spec))
     })

@@ -9,7 +9,7 @@ use skep_stack::local_files::data_of;
 
 /// The warnings for the services of one stack. A rule that is not like any of its volumes may be for another stack.
 pub fn warnings(specs: &[Spec], swarm: &SwarmSnapshot, inventory: &Inventory) -> Vec<Finding> {
-    let all = || specs.iter().chain(swarm.services.iter().map(|service| service.spec()));
+    let all = || specs.iter().chain(swarm.specs());
     let own: Vec<_> = specs.iter().flat_map(data_of).collect();
     let rules = || inventory.backup.iter().flat_map(|backup| &backup.volumes);
     let free: Vec<_> =

@@ -107,7 +107,7 @@ fn table_of(rows: &[Row], connections: Connections<'_>, catalog: &Catalog) -> Ta
 
 fn print_warnings(connections: Connections<'_>, catalog: &Catalog) {
     let printer = connections.run.common.printer();
-    let specs = catalog.swarm.services.iter().map(|service| service.spec());
+    let specs = catalog.swarm.specs();
     let entries = catalog
         .states
         .iter()

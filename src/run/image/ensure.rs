@@ -64,7 +64,7 @@ pub(crate) async fn supply_newcomers(connections: Connections<'_>) -> Vec<Failur
     if let Err(failure) = ensure(connections, &manager, needs).await {
         connections.run.print_failure(&failure);
     }
-    for spec in swarm.services.iter().map(|service| service.spec()).filter(|spec| spec.is_global()) {
+    for spec in swarm.specs().filter(|spec| spec.is_global()) {
         let (mut need, mut needs) = (Need::of(spec, &swarm), Needs::new());
         need.allowed.retain(|node| joined.contains(node));
         let effect = format!("{} cannot start on {}", spec.name(), list(&Vec::from_iter(&need.allowed)));

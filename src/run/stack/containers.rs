@@ -80,7 +80,7 @@ impl Replaced {
         let written =
             Vec::from_iter(requests.flat_map(|it| project::converted(&it, Some(inventory)).1.services));
         let mut found = BTreeMap::new();
-        for spec in swarm.services.iter().map(|it| it.spec()).chain(written.iter().map(|it| it.spec())) {
+        for spec in swarm.specs().chain(written.iter().map(|it| it.spec())) {
             let stack = spec.labels().stack().unwrap_or_default();
             for node in eligible(spec, &swarm.members) {
                 found.extend(

@@ -210,7 +210,7 @@ pub(crate) async fn confirm_backups(
 
 /// The paths to look at on a node, each with its name among the volumes.
 fn to_measure(catalog: &Catalog, node: &NodeName, wanted: &Wanted<'_>) -> Vec<(String, String, Depth)> {
-    let specs = || catalog.swarm.services.iter().map(|service| service.spec()).chain(wanted.specs);
+    let specs = || catalog.swarm.specs().chain(wanted.specs);
     let names: Vec<_> = wanted.names.iter().map(|name| catalog.data_name(name)).collect();
     let noted = catalog.states.values().flat_map(|state| state.volumes.keys().cloned());
     let folders: BTreeSet<_> = specs()

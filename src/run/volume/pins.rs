@@ -75,8 +75,7 @@ pub(crate) async fn plan_for_others(connections: Connections<'_>) -> Option<Plan
         ));
     }
     let is_other = |spec: &&Spec| spec.labels().stack().is_some_and(|stack| others.contains(stack));
-    let specs: Vec<_> =
-        swarm.services.iter().map(|service| service.spec()).filter(is_other).cloned().collect();
+    let specs: Vec<_> = swarm.specs().filter(is_other).cloned().collect();
     let mut volumes = new_pins::wanted(&specs, &swarm, inventory);
     let is_pinned = |volume: &String| {
         specs.iter().any(|spec| data_of(spec).any(|own| own == *volume) && pins::of(spec).contains(volume))

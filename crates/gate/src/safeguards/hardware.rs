@@ -21,7 +21,8 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
         ask_if_unread(input, node, folder, verdict);
         verdict.refusals.extend(refusal_of_arrival(input, node, folder));
     }
-    for one in forecast.with_stopping_tasks() {
+    // A service that ends without a node has a warning of its own.
+    for one in forecast.with_stopping_tasks().filter(|one| !one.ends_on.is_empty()) {
         judge_new_nodes(input, one, verdict);
     }
 }

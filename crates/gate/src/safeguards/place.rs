@@ -35,6 +35,14 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     }
 }
 
+/// Corrects the row of a service, if a later safeguard finds that none of its nodes can start it.
+pub(super) fn note_as_down(verdict: &mut Verdict, service: &str, cause: &str) {
+    for row in verdict.table.iter_mut().filter(|row| row.service == service) {
+        row.what = format!("stays down: {cause}");
+        row.downtime = Downtime::UntilFixed.to_string();
+    }
+}
+
 /// How long no task of a service runs.
 enum Downtime {
     None,

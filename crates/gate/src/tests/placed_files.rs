@@ -29,16 +29,6 @@ fn a_service_is_named_if_it_loses_what_it_binds() {
 }
 
 #[test]
-fn a_restart_is_refused_if_no_node_has_a_bound_path() {
-    let home = Home::new();
-    let restart = StackChange::restart(&[&home.swarm.services[0]], &home.swarm);
-    let asked = check(&restart, &home.input()).verdict().paths.clone();
-    assert!(asked[&NodeName::from("n2")].contains(std::path::Path::new("/srv/db")));
-    let refusals = check(&restart, &home.input_with(|facts| facts.absent = asked)).verdict().refusals.clone();
-    assert!(refusals.iter().any(|it| it.message.starts_with("db cannot start again")), "{refusals:?}");
-}
-
-#[test]
 fn other_removals_of_files_name_no_service() {
     assert_eq!(warnings("n2", whole("/srv/db2")), [""; 0]);
     assert_eq!(warnings("n2", part("/srv/db", "old.html")), [""; 0]);

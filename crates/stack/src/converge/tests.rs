@@ -373,3 +373,32 @@ fn an_update_does_not_go_on_between_two_rejected_tasks() {
     let seen = swarm(2, "paused", &[old(2), rejected]);
     assert_eq!(watched(Sent::Nothing, &[(0, &seen), (5, &seen)]), "underway");
 }
+
+#[test]
+fn the_help_for_a_missing_path_names_the_device_and_the_update_that_waits() {
+    let help = |update: &str, path: &str| {
+        let mut rejected = with(task(1, 1, "rejected"), "DesiredState", "shutdown");
+        rejected["Status"]["Err"] = format!("bind source path does not exist: {path}").into();
+        let mut seen = swarm(1, update, &[rejected, task(2, 1, "ready")]);
+        seen.services[0].edit(|service| service["Spec"]["Labels"][skep_docker::NAMESPACE] = "web".into());
+        Assessment::of(&seen.services[0], &seen).finding_with(String::new()).help()
+    };
+    assert_eq!(
+        help("", "/dev/stick"),
+        "connect that device to the node of the task; the swarm tries again by itself"
+    );
+    let stopped = help("paused", "/srv/app.ini");
+    assert!(
+        stopped.starts_with("copy or create that path") && stopped.contains("then deploy web again"),
+        "{stopped}"
+    );
+}
+
+#[test]
+fn a_stopped_update_names_the_lack_of_a_node_before_its_old_failure() {
+    let failed = with(task(1, 1, "failed"), "DesiredState", "shutdown");
+    let mut pending = task(900, 1, "pending");
+    pending["Status"]["Err"] = "no suitable node".into();
+    let (_, summary) = health(&swarm(1, "paused", &[failed, pending]));
+    assert_eq!(summary, "0/1 running: the update was stopped, and nothing runs: no suitable node");
+}

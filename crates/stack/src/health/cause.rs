@@ -73,12 +73,21 @@ pub(crate) enum NoPlace {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TaskFailure {
     text: String,
-    lacks_bound_path: bool,
+    missing: Option<MissingPath>,
+}
+
+/// What a task binds and its node lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MissingPath {
+    Device,
+    FileOrFolder,
 }
 
 impl TaskFailure {
     pub(super) fn of(task: &Task) -> Self {
-        Self { text: tasks::cause(task), lacks_bound_path: task.lacks_bound_path() }
+        let kind =
+            || if task.error_has("exist: /dev/") { MissingPath::Device } else { MissingPath::FileOrFolder };
+        Self { text: tasks::cause(task), missing: task.lacks_bound_path().then(kind) }
     }
 }
 
@@ -95,12 +104,12 @@ impl Cause {
         }
     }
 
-    pub(super) fn lacks_bound_path(&self) -> bool {
+    pub(super) fn missing_path(&self) -> Option<MissingPath> {
         match self {
             Self::Restarts(failure)
             | Self::Fails(failure)
-            | Self::UpdateStopped { failure: Some(failure), .. } => failure.lacks_bound_path,
-            _ => false,
+            | Self::UpdateStopped { failure: Some(failure), .. } => failure.missing,
+            _ => None,
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::{Problem, ProblemKind, Subject};
 
 /// The volumes that should exist once and do not, each with the nodes that have it.
 pub fn doubled(view: &ClusterView<'_>, observed: &SwarmSnapshot) -> BTreeMap<String, Vec<NodeName>> {
-    let specs = || observed.services.iter().map(|service| service.spec());
+    let specs = || observed.specs();
     let names = specs().flat_map(own_data);
     let (caches, names) = (new_pins::caches(specs(), view.inventory), BTreeSet::from_iter(names));
     let holders = |volume: &str| {
@@ -51,7 +51,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
             problem.finding = finding.about(nodes).counted_as(severity);
         }
     }
-    let specs = || observed.services.iter().map(|service| service.spec());
+    let specs = || observed.specs();
     let doubled = doubled(view, observed).into_iter();
     let doubled = doubled
         .filter_map(|(volume, nodes)| copies::warning(&volume, &nodes, observed, &input.meter.measures, now));
