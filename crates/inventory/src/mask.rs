@@ -12,8 +12,16 @@ use skep_agent::mask::{assigned_secrets, is_secret_name, userinfos};
 
 /// Whether the value of this key may be a secret. Misspelt keys (`passwrod`) count too.
 pub(super) fn is_secret_key(key: &str) -> bool {
-    is_secret_name(key)
-        || !similar::get_close_matches(&*key.to_ascii_lowercase(), &["password"], 1, 0.7).is_empty()
+    is_secret_name(key) || resembles(&key.to_ascii_lowercase(), "password", 0.7)
+}
+
+/// Whether a key may be this word, misspelt. `share` is the part of their letters that must match.
+fn resembles(key: &str, word: &str, share: f32) -> bool {
+    // Each line of a file is asked, and most keys have too few letters of the word. Counting is far quicker than comparing.
+    let common = key.chars().filter(|letter| word.contains(*letter)).count();
+    let letters = key.chars().count() + word.len();
+    let best_share = (2 * common) as f32 / letters as f32;
+    best_share >= share && !similar::get_close_matches(key, &[word], 1, share).is_empty()
 }
 
 /// Blacks out the values of secret keys, users and passwords in URLs, the addresses of messages, and the range `hidden`.
@@ -111,6 +119,14 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    proptest! {
+        #[test]
+        fn counting_letters_first_misses_no_misspelling(key in "[pä]?[ax]?s{0,3}[wv]?[or]{0,3}d?[a-z_]{0,6}") {
+            let is_close = !similar::get_close_matches(key.as_str(), &["password"], 1, 0.7).is_empty();
+            prop_assert_eq!(resembles(&key, "password", 0.7), is_close);
+        }
+    }
 
     #[test]
     fn values_of_secret_keys_are_blacked_out() {

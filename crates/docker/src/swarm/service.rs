@@ -13,6 +13,7 @@ use crate::{Labelled, Labels};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Service {
     id: String,
+    name: String,
     version: u64,
     created: Timestamp,
     updated: Timestamp,
@@ -86,6 +87,7 @@ impl From<Value> for Service {
     fn from(json: Value) -> Self {
         Self {
             id: owned(&json["ID"]),
+            name: owned(&json["Spec"]["Name"]),
             version: super::version(&json),
             created: time(&json["CreatedAt"]),
             updated: time(&json["UpdatedAt"]),
@@ -118,7 +120,7 @@ impl Service {
 
     /// Its name.
     pub fn name(&self) -> &str {
-        self.spec().name()
+        &self.name
     }
 
     /// Its labels.

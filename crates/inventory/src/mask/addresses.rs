@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::resembles;
 use crate::notify::Address;
 
 /// The places of words that may be a secret of messages.
@@ -55,7 +56,7 @@ fn is_message_key(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
     key.starts_with("notif")
         || key.starts_with("alert")
-        || !similar::get_close_matches(key.as_str(), &["notify", "heartbeat"], 1, 0.8).is_empty()
+        || ["notify", "heartbeat"].iter().any(|word| resembles(&key, word, 0.8))
 }
 
 fn is_key(word: &str) -> bool {
