@@ -21,7 +21,7 @@ use crate::run::stack::hosts;
 use crate::run::volume::catalog::{self, History};
 use crate::run::{manager, restoring};
 
-/// Lets the gate judge a plan of hosts. Asks nobody if the plan leaves all tasks alone.
+/// Lets the gate judge a plan of hosts. Sends no request if the plan leaves all tasks alone.
 pub(crate) async fn for_hosts(connections: Connections<'_>, mut plan: Plan) -> Decision<Plan> {
     let manager = manager_for(connections, &plan);
     let mut swarm = SwarmSnapshot::default();

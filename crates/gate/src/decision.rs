@@ -105,7 +105,7 @@ pub(crate) fn check<P: Subject>(plan: &P, input: &GateInput<'_>) -> Decision<P> 
     Decision::Allowed(Allowed { plan, verdict, seen })
 }
 
-/// Whether a plan is refused before anybody has looked at its tasks.
+/// Whether a plan is refused before its tasks are checked.
 pub(crate) fn is_refused_early(plan: &impl Subject, origin: Origin<'_>) -> bool {
     plan.has_refusals() || !judge_files(origin).refusals.is_empty()
 }

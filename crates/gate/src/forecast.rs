@@ -1,6 +1,7 @@
 //! What a plan does to the tasks of a swarm, whichever command has made it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
@@ -11,7 +12,6 @@ use skep_stack::image_store::Store;
 use skep_stack::placement::may_start_on;
 use skep_stack::twins::program;
 use skep_volumes::left_behind::Departure;
-use std::path::Path;
 
 use super::removed_files::RemovedFiles;
 

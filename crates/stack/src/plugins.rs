@@ -24,7 +24,7 @@ pub struct Plugin {
 }
 
 impl Plugin {
-    /// One whose rights nobody has asked for, and that no node gets yet.
+    /// A plugin whose rights skep has not read, and that no node gets yet.
     pub fn without_rights(name: &str) -> Self {
         Self { name: name.to_owned(), nodes: Vec::new(), rights: Value::Null }
     }

@@ -7,7 +7,6 @@ use skep_agent::backup::volume::SHARE;
 use skep_docker::{Member, Service};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-
 use skep_plan::cluster::volume_backups::age;
 use skep_stack::pins;
 use skep_stack::placement::eligible;

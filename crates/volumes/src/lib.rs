@@ -6,7 +6,6 @@ mod catalog;
 pub mod choice;
 pub mod copies;
 pub mod copy;
-
 pub mod folders;
 mod generations;
 mod hold;
@@ -34,8 +33,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, Step};
 
-pub use catalog::Catalog;
-pub use catalog::{ADD_BACKUP, MissingDisk, NO_BACKUP, Repositories};
+pub use catalog::{ADD_BACKUP, Catalog, MissingDisk, NO_BACKUP, Repositories};
 pub use start::{Start, StartWatch};
 pub use waits::help_for_waiting;
 pub use whereabouts::Whereabouts;

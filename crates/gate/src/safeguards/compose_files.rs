@@ -26,8 +26,8 @@ pub(super) fn warn_of_data(Draft { deployment, swarm, change }: &Draft<'_>, verd
     verdict.warnings.extend(disks::warnings(work, &swarm.members, inventory, &mount_points));
 }
 
-/// Warns if two tasks of a service can write to the same files. Nobody reads the warnings of a commit, so a commit is refused
-/// if it adds the second writer.
+/// Warns if two tasks of a service can write to the same files. `serve` deploys a commit without asking, so a commit
+/// is refused if it adds the second writer.
 pub(super) fn judge_writers(draft: &Draft<'_>, verdict: &mut Verdict) {
     let Deployment { inventory, commit, .. } = draft.deployment;
     for work in &draft.change.planned.work {
@@ -58,7 +58,7 @@ fn adds_a_writer(
     will_meet && writers.files().iter().any(|name| layout.stays_behind(name))
 }
 
-/// Says so if an unchanged service does not run because it waits for its data. The deployment cannot cure that.
+/// Warns if an unchanged service does not run because it waits for its data. The deployment cannot cure that.
 pub(super) fn explain_waits(Draft { deployment, swarm, change }: &Draft<'_>, verdict: &mut Verdict) {
     if change.planned.unsettled.is_empty() {
         return;

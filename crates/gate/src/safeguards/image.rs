@@ -22,7 +22,7 @@ pub struct ImageQuestion {
     pub node: NodeName,
     /// The image, as the service names it.
     pub image: String,
-    /// Where it can come from.
+    /// The sources of the image, and the nodes that need it.
     pub need: Need,
     /// The store that the node gets, in which it has no images.
     pub new_store: Option<Store>,

@@ -141,7 +141,7 @@ fn stays_down(
     verdict: &mut Verdict,
 ) -> (String, Downtime) {
     let home = one.runs_on.first().map_or("", |node| &node.0);
-    // A shutdown or a drain is meant to stop it, so there is no warning.
+    // The user has asked for the shutdown or the drain, so the service only gets its row.
     if one.cause == Cause::Node(Absence::UntilStart) {
         return ("stops".to_owned(), Downtime::UntilStart);
     }

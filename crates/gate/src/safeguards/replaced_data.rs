@@ -1,4 +1,4 @@
-//! Safeguard: a service with one task does not get an empty volume at a path where it has files now, as after the user has
+//! Safeguard: a service with one task does not get an empty volume in place of its files, as after the user has
 //! renamed the volume. A folder in their place is only a warning, because skep does not know what is in it.
 
 use skep_agent::backup::folders::{folder_name, is_folder};

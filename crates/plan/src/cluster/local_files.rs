@@ -48,7 +48,7 @@ pub fn own_data(spec: &Spec) -> impl Iterator<Item = String> {
 }
 
 /// Whether it has such data, or mounts something of which skep cannot know that: an anonymous volume, the volume of a
-/// plugin, or a writable path of the system. A move that nobody needs leaves such a service alone.
+/// plugin, or a writable path of the system. An optional move leaves such a service alone.
 pub fn may_have_local_data(spec: &Spec) -> bool {
     spec.mounts().any(|mount| match mount.kind() {
         MountKind::Tmpfs => false,

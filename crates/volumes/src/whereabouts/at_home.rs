@@ -103,7 +103,7 @@ fn has_files(home: &Home<'_>) -> Option<Ruling> {
     home.has_files().then(|| home.has_the_data())
 }
 
-/// Nobody has looked, so the label decides: the one that the node has, or had when it left the swarm.
+/// skep has not checked the folder, so the label decides: the node's own, or the one it had when it left the swarm.
 fn folder_was_not_looked_for(home: &Home<'_>) -> Option<Ruling> {
     if !home.catalog.is_unseen_folder(home.volume) {
         return None;
@@ -206,7 +206,7 @@ impl<'c> Home<'c> {
         }
         match catalog.newest_backup(volume) {
             Some((_, backup)) => backup.files > 0,
-            // Somebody has moved or restored it.
+            // A later generation means that it was moved or restored.
             None => catalog.entries(volume).any(|(_, entry)| entry.generation > 0),
         }
     }

@@ -121,7 +121,7 @@ fn cases_at_home() -> Vec<Case> {
             OnItsNode(n2()),
         ),
         Case {
-            story: "nobody has looked for the folder",
+            story: "skep has not checked the folder",
             catalog: swarm().left_with("n2", FOLDER).with(|it| it.lacks_folders = true),
             volume: FOLDER,
             expected: OnOtherNode(n2()),
