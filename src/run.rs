@@ -335,7 +335,6 @@ impl<'a> Run<'a> {
         join_all(sessions.values().map(HostSession::finish)).await;
     }
 
-    /// Everything the plan is made from.
     /// Shows the plan of a stack.
     pub(crate) fn show_stack(&self, plan: &StackPlan) {
         (self.sink)(Event::StackPlanned { plan: plan.clone() });
@@ -346,6 +345,7 @@ impl<'a> Run<'a> {
         self.reporter.pause(|| failure.print(&self.common.printer()));
     }
 
+    /// Everything the plan is made from.
     pub(crate) fn view<'v>(&'v self, fleet: &'v Fleet) -> ClusterView<'v> {
         ClusterView {
             membership: Default::default(),

@@ -68,19 +68,14 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     let view = run.view(&fleet);
     let unreachable = &fleet.unreachable;
     let reach = async {
-        match command.no_ports {
-            true => None,
-            false => Some(probes::reach::drive(&view, &fleet.sessions).await),
-        }
+        if command.no_ports { None } else { Some(probes::reach::drive(&view, &fleet.sessions).await) }
     };
     let (reach, services) = tokio::join!(reach, probes::services::read(&view, &fleet.sessions));
     let services = services.as_ref();
     let plan = Some(&skep_plan::plan::make(&ClusterView { choices: Choices::default(), ..view.clone() }));
     let case = CheckInput { view: &view, plan, unreachable, reach: reach.as_ref(), deep: None, services };
-    let deep = match command.deep {
-        true => Some(probes::shares::drive(&case, &fleet.sessions, run.id()).await),
-        false => None,
-    };
+    let deep =
+        if command.deep { Some(probes::shares::drive(&case, &fleet.sessions, run.id()).await) } else { None };
     let case = CheckInput { deep: deep.as_ref(), ..case };
     let report = Report::new(inventory.name.clone(), nodes(&view), skep_audit::examine(&case));
     let report =

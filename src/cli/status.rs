@@ -59,7 +59,8 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     };
     let have_arrived = deliveries.is_empty()
         || run.reporter.pause(|| messages::print(&deliveries, &common.printer())) == Some(true);
-    let (unreachable, accounts) = (&watched.fleet.unreachable, &Accounts::new());
+    let unreachable = &watched.fleet.unreachable;
+    let accounts = &Accounts::new();
     let code = match unreachable.is_empty() {
         true => exit::of(judged.status.findings.is_empty() && have_arrived),
         false => exit::UNREACHABLE,

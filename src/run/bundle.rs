@@ -29,7 +29,8 @@ use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
 pub(crate) async fn write(common: &Common, path: &Path) -> Result<u8, Failure> {
-    let (inventory, printer) = (load(common)?, common.printer());
+    let inventory = load(common)?;
+    let printer = common.printer();
     bundle::check_place(path).map_err(Failure::usage)?;
     let stacks = stack::read_wanted(&Common { limit: Vec::new(), ..common.clone() }, &inventory)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Bundle)?;
@@ -56,7 +57,8 @@ async fn collect(
     stacks: &Stacks,
     path: &Path,
 ) -> Result<Vec<Finding>, Failure> {
-    let (printer, mut contents) = (connections.run.common.printer(), Contents::default());
+    let printer = connections.run.common.printer();
+    let mut contents = Contents::default();
     let (architectures, mut warnings) = packages(connections).await?;
     images(connections, stacks, &Vec::from_iter(architectures), &mut contents).await?;
     if !connections.run.inventory.plugins.is_empty() {
@@ -136,7 +138,8 @@ async fn images(
     architectures: &[&str],
     contents: &mut Contents,
 ) -> Result<(), Failure> {
-    let (run, logins) = (connections.run, Logins::of_environment());
+    let run = connections.run;
+    let logins = Logins::of_environment();
     let swarm = match manager::of(run, connections.fleet) {
         Some(manager) => manager.snapshot().await?,
         None => Default::default(),
@@ -166,8 +169,9 @@ async fn images(
 async fn with_bytes<T>(run: &Run<'_>, title: &str, download: impl Future<Output = T>) -> T {
     let printer = run.common.printer();
     let downloads = &run.downloads;
-    let (activity, before, mut download) =
-        (Activity::begin(&printer, title), downloads.received(), std::pin::pin!(download));
+    let activity = Activity::begin(&printer, title);
+    let before = downloads.received();
+    let mut download = std::pin::pin!(download);
     let pause = std::time::Duration::from_secs(if printer.live() { 1 } else { 15 });
     loop {
         if let Ok(done) = tokio::time::timeout(pause, &mut download).await {

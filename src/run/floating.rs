@@ -33,8 +33,9 @@ pub(crate) async fn check(connections: Connections<'_>, stacks: &Stacks, plan: &
     let offered =
         || connections.fleet.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
     for floating in inventory.floating().iter().filter(|it| offered().all(|known| *known != it.socket())) {
-        let (address, place, candidates) =
-            (floating.address, place(inventory, floating), candidates(connections, floating));
+        let address = floating.address;
+        let place = place(inventory, floating);
+        let candidates = candidates(connections, floating);
         // A node that skep cannot read may hold it by right.
         let is_new = offered().all(|known| *known.ip() != address);
         if let Some((session, _)) = candidates.first().filter(|_| is_new)
@@ -75,7 +76,8 @@ async fn unknown_name(connections: Connections<'_>, floating: &Floating) -> Opti
 /// The nodes that may hold an address, each with its own one in that network.
 fn candidates<'f>(connections: Connections<'f>, floating: &Floating) -> Vec<(&'f HostSession, Ipv4Addr)> {
     let one = |name| {
-        let (node, host) = (connections.run.inventory.node(name)?, connections.fleet.hosts.get(name)?);
+        let node = connections.run.inventory.node(name)?;
+        let host = connections.fleet.hosts.get(name)?;
         Some((connections.fleet.sessions.get(name)?, link(node, host, floating.address)?.1.addr()))
     };
     floating.on.iter().filter_map(one).collect()
@@ -122,7 +124,8 @@ pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
         return true;
     }
     settle::look_until(flow, ELECTION, Duration::from_secs(1), |flow| findings(flow).is_empty()).await;
-    let (findings, printer) = (findings(flow), flow.run.common.printer());
+    let findings = findings(flow);
+    let printer = flow.run.common.printer();
     for finding in &findings {
         flow.run.note(&skep_view::report::finding(
             skep_view::report::Level::Error,

@@ -52,7 +52,8 @@ pub(crate) async fn offer<'a>(flow: &mut Workflow<'a>, changed: &'a OnceLock<Inv
 
 /// Returns the nodes and the new inventory. None if there is nothing to offer, or the user declines.
 async fn ask_and_write(connections: Connections<'_>) -> Result<Option<(Vec<NodeName>, Inventory)>, Failure> {
-    let (run, view) = (connections.run, connections.view());
+    let run = connections.run;
+    let view = connections.view();
     let boards: Vec<_> = open_hosts::left_open(&view).into_iter().filter(OpenHost::is_fresh).collect();
     // After a change, an old copy of the inventory would look like the newest one.
     if boards.is_empty() || old_inventory::doubt(&view).is_some() {

@@ -104,8 +104,11 @@ pub(super) fn write_edit(flow: &mut Workflow<'_>) -> bool {
     match edit.write() {
         Ok(note) => {
             flow.run.note(note);
-            flow.run.note(push_advice(flow.run.inventory).filter(|_| !note.is_empty()).unwrap_or_default());
-            (flow.run.edit, flow.run.file) = (None, history::file_state(edit.path));
+            if !note.is_empty() {
+                flow.run.note(push_advice(flow.run.inventory).unwrap_or_default());
+            }
+            flow.run.edit = None;
+            flow.run.file = history::file_state(edit.path);
         }
         Err(failure) => {
             flow.run.reporter.pause(|| failure.print(&flow.run.common.printer()));

@@ -74,7 +74,8 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
 
 /// Waits until enough managers answer, and then a little for the other nodes.
 async fn await_nodes(flow: &mut Workflow<'_>) -> Result<(), Failure> {
-    let (run, fleet) = (&flow.run, &mut flow.fleet);
+    let run = &flow.run;
+    let fleet = &mut flow.fleet;
     while !fleet.unreachable.is_empty() && !fleet.busy && !run.stop.is_asked() && run.begun.elapsed() < BOOT {
         let there = run.inventory.managers().filter(|node| fleet.hosts.contains_key(&node.name)).count();
         let begun = Instant::now();
@@ -91,7 +92,8 @@ async fn await_nodes(flow: &mut Workflow<'_>) -> Result<(), Failure> {
 /// Waits until all services run, and names those that do not. Returns whether they run.
 async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
     let Some(manager) = manager::of(connections.run, connections.fleet) else { return Ok(false) };
-    let (begun, mut named) = (Instant::now(), Vec::new());
+    let begun = Instant::now();
+    let mut named = Vec::new();
     loop {
         let mut missing = Assessment::of_all(&manager.task_snapshot().await?);
         missing.retain(|one| !one.health.is_well());

@@ -58,11 +58,13 @@ pub(super) async fn await_lost_members(flow: &mut Workflow<'_>) {
 /// Makes the plan of `up`. If there are problems while the swarm has not settled, for example after a run that was
 /// killed, this waits for a while.
 pub(super) async fn plan_at_rest(flow: &mut Workflow<'_>) -> Plan {
-    let (mut plan, mut is_first) = (Plan::default(), true);
+    let mut plan = Plan::default();
+    let mut is_first = true;
     let is_at_rest = |flow: &Workflow<'_>| {
         let view = flow.view();
         plan = plan::make(&view);
-        let (membership, nodes) = (view.membership(), view.membership().unsettled_nodes());
+        let membership = view.membership();
+        let nodes = view.membership().unsettled_nodes();
         // While a role is changing, it looks like a role whose change has failed.
         let is_fine = plan.problems.is_empty() && plan.refusals.is_empty() && !membership.is_unsettled();
         if is_fine
@@ -73,8 +75,10 @@ pub(super) async fn plan_at_rest(flow: &mut Workflow<'_>) -> Plan {
         {
             return true;
         }
-        for node in nodes.into_iter().filter(|_| is_first) {
-            (flow.run.sink)(Event::Retrying { node, cause: "its swarm has not settled yet".to_owned() });
+        if is_first {
+            for node in nodes {
+                (flow.run.sink)(Event::Retrying { node, cause: "its swarm has not settled yet".to_owned() });
+            }
         }
         is_first = false;
         false
@@ -128,12 +132,14 @@ async fn settled_differences(
 ) -> Differences {
     let changed = !flow.accounts.is_empty();
     let deadline = Instant::now() + if changed { waits::NOTICE } else { waits::HEARTBEATS };
-    let (mut pause, mut look_again) = (SECOND / 4, changed);
+    let mut pause = SECOND / 4;
+    let mut look_again = changed;
     loop {
         if look_again {
             flow.look_again().await;
         }
-        let (differences, view) = (differences(flow), flow.view());
+        let differences = differences(flow);
+        let view = flow.view();
         // Managers need a while to notice hosts that have just booted, even if this run did not reboot them.
         let may_change = changed || !view.membership().unsettled_nodes().is_empty();
         let is_lost = view.membership().lost_state(&view).is_some() || view.membership().is_explained();

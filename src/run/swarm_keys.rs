@@ -56,9 +56,10 @@ pub(crate) async fn lock(common: &Common, wanted: Lock) -> Result<u8, Failure> {
 /// Prints the key. It is the result of the command, and is never part of an event, which journals would keep.
 fn show(common: &Common, key: &SecretString) {
     let printer = common.printer();
-    match printer.json() {
-        true => printer.result(&json!({ "unlock_key": key.expose_secret() }).to_string()),
-        false => printer.result(key.expose_secret()),
+    if printer.json() {
+        printer.result(&json!({ "unlock_key": key.expose_secret() }).to_string())
+    } else {
+        printer.result(key.expose_secret())
     }
     printer.note(
         "Store this key in a safe place. After a power cut, the swarm only starts with it: `skep swarm unlock`. If \
@@ -97,9 +98,10 @@ pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
 
 /// Gives all locked managers their key, and returns their names. Asks for the key only if a manager is locked.
 pub(crate) async fn unlock_managers(connections: Connections<'_>) -> Result<Vec<NodeName>, Failure> {
-    match locked(connections).is_empty() {
-        true => Ok(Vec::new()),
-        false => unlock_with(connections, &read_key(connections.run).await?).await,
+    if locked(connections).is_empty() {
+        Ok(Vec::new())
+    } else {
+        unlock_with(connections, &read_key(connections.run).await?).await
     }
 }
 

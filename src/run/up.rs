@@ -100,7 +100,8 @@ fn may_reboot(Workflow { run, fleet, .. }: &Workflow<'_>) -> bool {
 
 /// Asks for each blank disk whether to format it. `--yes` is not an answer to that.
 fn may_format(connections: Connections<'_>) -> Vec<String> {
-    let (view, run) = (connections.view(), connections.run);
+    let view = connections.view();
+    let run = connections.run;
     let agrees = |(word, disk, block): &(String, &Disk, &Block)| {
         let kind = disk.format.map_or("", |format| format.name());
         let question = format!(
@@ -118,7 +119,8 @@ fn may_format(connections: Connections<'_>) -> Vec<String> {
 /// Plans, asks and applies, until nothing more can be planned. Returns the hooks that wait for plugins and stacks. None
 /// if a plan is refused or declined.
 async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<Vec<Step>>>> {
-    let (mut plan, mut last_hooks) = (settle::plan_at_rest(flow).await, Vec::new());
+    let mut plan = settle::plan_at_rest(flow).await;
+    let mut last_hooks = Vec::new();
     if !plan.is_empty() && !flow.run.choices.hosts_only {
         plan.warn(serve_setup::missing_programs(flow.connections()).await);
     }

@@ -40,7 +40,8 @@ pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Resul
 
 /// Asks all hosts at once what apt offers, and a manager which networks are encrypted.
 async fn look(connections: Connections<'_>) -> UpgradeFacts {
-    let (run, fleet) = (connections.run, connections.fleet);
+    let run = connections.run;
+    let fleet = connections.fleet;
     let sink = &run.sink;
     let sessions = fleet.sessions.iter().filter(|(name, _)| run.choices.includes(name));
     let has_failed = |printed: &str| Offers::read(printed).trouble.is_some();

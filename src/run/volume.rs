@@ -104,8 +104,8 @@ async fn warn_of_shrunk(flow: &mut Workflow<'_>) {
 pub(crate) async fn repair(common: &Common, unrepairable: Unrepairable) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeRepair, &[]).await?;
-    let (catalog, hosts) =
-        (catalog::read(flow.connections(), History::OfNodesThatAnswer).await, &flow.fleet.hosts);
+    let catalog = catalog::read(flow.connections(), History::OfNodesThatAnswer).await;
+    let hosts = &flow.fleet.hosts;
     let mut nodes: Vec<_> =
         flow.view().chosen().map(|node| node.name.clone()).filter(|node| hosts.contains_key(node)).collect();
     let is_damaged = |node: &NodeName| {

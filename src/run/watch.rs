@@ -35,7 +35,8 @@ impl<'a> Watched<'a> {
 
     /// Judges what was read last. A manager may take `limit` to list the services.
     pub(crate) async fn judge(&mut self, limit: Duration) -> Judgement {
-        let (run, fleet) = (self.run, &self.fleet);
+        let run = self.run;
+        let fleet = &self.fleet;
         let answers = HostAnswers {
             view: run.view(fleet),
             unreachable: &fleet.unreachable,

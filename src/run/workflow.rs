@@ -71,8 +71,10 @@ impl<'a> Workflow<'a> {
     ) -> Result<(Self, Manager, SwarmSnapshot), Failure> {
         let opened = Self::on_swarm(Run::about_services(common, inventory, command, true)?).await?;
         // It may wait for minutes, and must still learn how the services end.
-        for session in opened.0.fleet.sessions.values().filter(|_| !common.reconnect.is_zero()) {
-            session.keep_unlocked(common.reconnect, Arc::clone(&opened.0.run.sink));
+        if !common.reconnect.is_zero() {
+            for session in opened.0.fleet.sessions.values() {
+                session.keep_unlocked(common.reconnect, Arc::clone(&opened.0.run.sink));
+            }
         }
         Ok(opened)
     }

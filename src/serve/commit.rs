@@ -50,7 +50,8 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         reconciler.note(|ledger| ledger.commit = None).await?;
         return Ok(exit::OK);
     };
-    let (ledger, head) = (reconciler.ledger().await?, git::head(repository).await?);
+    let ledger = reconciler.ledger().await?;
+    let head = git::head(repository).await?;
     let key = key()?;
     if tries_left(reconciler, &ledger, &head, &basis(&key, &ledger)) == 0
         && !ledger.may_be_outdated(&reconciler.manager.task_snapshot().await?)
@@ -82,7 +83,8 @@ pub(super) async fn show_diff(reconciler: &Reconciler) -> Result<u8, Failure> {
 /// For `skep serve now`, prints what differs from the commit, also if an earlier poll has deployed it.
 async fn say_differences(reconciler: &Reconciler) -> Result<(), Failure> {
     if reconciler.scope.again {
-        let (ledger, swarm) = (reconciler.ledger().await?, reconciler.manager.task_snapshot().await?);
+        let ledger = reconciler.ledger().await?;
+        let swarm = reconciler.manager.task_snapshot().await?;
         ledger.commit.iter().for_each(|commit| say_waiting(reconciler, commit));
         let differences = ledger.differences(&swarm);
         differences.iter().for_each(|(service, standing)| reconciler.say(&format!("{service} {standing}")));
@@ -126,7 +128,8 @@ fn tries_left(reconciler: &Reconciler, ledger: &Ledger, id: &str, basis: &str) -
 /// older commit never follows a newer one.
 async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) -> Result<u8, Failure> {
     let mut checkout = Checkout::open(repository, "repository").await?;
-    let (mut ledger, id) = (reconciler.ledger().await?, checkout.id.clone());
+    let mut ledger = reconciler.ledger().await?;
+    let id = checkout.id.clone();
     let basis = basis(key, &ledger);
     let tries = tries_left(reconciler, &ledger, &id, &basis);
     if tries == 0 {
@@ -143,7 +146,8 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
         }
     }
     reconciler.say(&format!("commit {id:.7}: {}", checkout.subject));
-    let (mut findings, mut compared) = (Findings::default(), None);
+    let mut findings = Findings::default();
+    let mut compared = None;
     match &read::files(reconciler, repository, &mut checkout, &ledger).await {
         Ok(files) => {
             let behind = &hosts::bring_up(reconciler, files, &ledger, &mut findings).await;

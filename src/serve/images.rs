@@ -55,12 +55,14 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         .for_each(|unknown| printer.note(&report::error(&unknown.message, None, printer.stderr())));
     let is_open = policy.is_open(jiff::Zoned::now().time());
 
-    let (mut records, mut due) = (BTreeMap::new(), Vec::new());
+    let mut records = BTreeMap::new();
+    let mut due = Vec::new();
     for service in &observed.services {
         let Some((image, runs)) = followed_tag(service.spec()) else { continue };
         let known = ledger.images.get(service.name()).filter(|known| known.image == image);
         // While the swarm replaces tasks, nothing is known about how that ends.
-        let Some(digest) = found.digests.get(&image).filter(|_| !service.update().is_underway()) else {
+        let digest = if service.update().is_underway() { None } else { found.digests.get(&image) };
+        let Some(digest) = digest else {
             records.extend(known.map(|known| (service.name().to_owned(), known.clone())));
             continue;
         };
@@ -102,7 +104,8 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         code = code.max(lease::holding(&reconciler.installation.node, update).await?);
         remove_replaced(reconciler, updated, &observed).await?;
     }
-    let (now, why) = (jiff::Timestamp::now(), delays.first().map(|why| shortened(why, 300)));
+    let now = jiff::Timestamp::now();
+    let why = delays.first().map(|why| shortened(why, 300));
     if why.is_some() != ledger.unchecked.is_some() {
         reconciler.note(|ledger| ledger.unchecked = why.clone().map(|why| (now, why))).await?;
     }
@@ -114,7 +117,8 @@ async fn remove_replaced(
     mut tried: Vec<&str>,
     before: &SwarmSnapshot,
 ) -> Result<(), Failure> {
-    let (ledger, after) = (reconciler.ledger().await?, reconciler.manager.snapshot().await?);
+    let ledger = reconciler.ledger().await?;
+    let after = reconciler.manager.snapshot().await?;
     tried.retain(|name| ledger.images.get(*name).is_some_and(|record| record.state == ImageState::Deployed));
     let old = replaced_images::find(&tried, before, &after);
     if !old.replaced.is_empty() && !reconciler.installation.settings.keep_images {
@@ -198,7 +202,9 @@ async fn update_all(
     repositories: &BTreeMap<String, Repository>,
     delays: &mut Vec<String>,
 ) -> Result<u8, Failure> {
-    let (logins, mut code, mut resolved) = (Logins::of_environment(), exit::OK, BTreeMap::new());
+    let logins = Logins::of_environment();
+    let mut code = exit::OK;
+    let mut resolved = BTreeMap::new();
     for (service, mut record) in due {
         let pinned = Image::read(&record.image).pinned(&record.digest);
         // The engine downloads the manifest, with the login that the nodes will get.

@@ -54,7 +54,7 @@ impl<'a> ContainerFile<'a> {
 
     /// Its first process, while it runs.
     pub fn pid(self) -> Option<u64> {
-        self.0["State"]["Pid"].as_u64().filter(|_| self.is_running() == Some(true))
+        if self.is_running()? { self.0["State"]["Pid"].as_u64() } else { None }
     }
 
     /// The last exit code of that process.

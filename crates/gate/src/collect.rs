@@ -9,8 +9,8 @@ use skep_inventory::model::NodeName;
 use skep_volumes::Catalog;
 use skep_volumes::left_behind::Departure;
 
-use crate::decision::is_refused_early;
-use crate::{Decision, Facts, GateInput, ImageQuestion, Obstacles, Paths, Subject, Survey, check};
+use crate::decision::{judge_files, judge_tasks};
+use crate::{Decision, Facts, GateInput, ImageQuestion, Obstacles, Paths, Subject, Survey, Verdict};
 
 /// Answers the questions of the gate. An answer leaves out the nodes that could not be asked.
 #[expect(async_fn_in_trait, reason = "a run stays on one thread")]
@@ -34,13 +34,26 @@ pub trait Source {
 
 /// Collects the facts that a plan concerns, and lets all safeguards judge it.
 pub async fn decide<P: Subject>(plan: &P, mut input: GateInput<'_>, source: &impl Source) -> Decision<P> {
-    if !is_refused_early(plan, input.origin) {
-        collect(plan, &mut input, source).await;
-    }
-    check(plan, &input)
+    Decision::of(plan, collect(plan, &mut input, source).await, &input)
 }
 
-pub(crate) async fn collect(plan: &impl Subject, input: &mut GateInput<'_>, source: &impl Source) {
+/// Adds the facts to `input`, and returns the verdict that follows from them.
+pub(crate) async fn collect(plan: &impl Subject, input: &mut GateInput<'_>, source: &impl Source) -> Verdict {
+    let of_files = judge_files(plan, input.origin);
+    if of_files.refuses(plan) {
+        return of_files;
+    }
+    read_stopping_tasks(plan, input, source).await;
+    // The files decide which services get a pin. Only then is it known where tasks go, and what they need there.
+    let first = judge_tasks(plan, input, of_files.clone());
+    if first.questions.is_empty() && first.paths.is_empty() {
+        return first;
+    }
+    answer_questions(&first, input, source).await;
+    judge_tasks(plan, input, of_files)
+}
+
+async fn read_stopping_tasks(plan: &impl Subject, input: &mut GateInput<'_>, source: &impl Source) {
     let forecast = plan.forecast(input, &plan.own_pins());
     let (services, nodes) = forecast.stopping();
     for (node, files) in source.task_files(&services, &nodes).await {
@@ -51,13 +64,10 @@ pub(crate) async fn collect(plan: &impl Subject, input: &mut GateInput<'_>, sour
     if !departures.is_empty() {
         input.facts.catalog = source.catalog(departures).await;
     }
+}
 
-    // The files decide which services get a pin. Only then is it known where tasks go, and what they need there.
-    let first = check(plan, input);
-    let (questions, paths) = first.open_questions();
-    if questions.is_empty() && paths.is_empty() {
-        return;
-    }
+async fn answer_questions(verdict: &Verdict, input: &mut GateInput<'_>, source: &impl Source) {
+    let Verdict { questions, paths, .. } = verdict;
     let (unobtainable, surveys) = join(source.unobtainable(questions), source.survey(paths)).await;
     input.facts.unobtainable = unobtainable;
     // A node that gives no survey, as to the limited login, still reports its hardware with the files of no task.

@@ -55,6 +55,11 @@ pub struct Verdict {
 }
 
 impl Verdict {
+    /// Whether the plan is refused, by its planner or by a safeguard. Then it stops no task.
+    pub(crate) fn refuses(&self, plan: &impl Subject) -> bool {
+        plan.has_refusals() || !self.refusals.is_empty()
+    }
+
     /// Lets the collector look for a path on these nodes.
     pub(crate) fn ask_for(&mut self, path: &str, nodes: &[&NodeName]) {
         for node in nodes {
@@ -90,42 +95,46 @@ pub struct Refused<P> {
 }
 
 /// Lets all safeguards judge a plan by the facts that are known.
+#[cfg(test)]
 pub(crate) fn check<P: Subject>(plan: &P, input: &GateInput<'_>) -> Decision<P> {
-    let mut verdict = Verdict { pins: plan.own_pins(), ..judge_files(input.origin) };
-    // A plan that is refused already stops no task.
-    if !plan.has_refusals() && verdict.refusals.is_empty() {
-        judge_tasks(plan, input, &mut verdict);
+    let mut verdict = judge_files(plan, input.origin);
+    if !verdict.refuses(plan) {
+        verdict = judge_tasks(plan, input, verdict);
     }
-    let mut plan = plan.clone();
-    plan.record(&verdict);
-    if plan.has_refusals() {
-        return Decision::Refused(Refused { plan, verdict });
-    }
-    let seen = input.swarm.services.iter().map(|service| service.id().to_owned()).collect();
-    Decision::Allowed(Allowed { plan, verdict, seen })
+    Decision::of(plan, verdict, input)
 }
 
-/// Whether a plan is refused before its tasks are checked.
-pub(crate) fn is_refused_early(plan: &impl Subject, origin: Origin<'_>) -> bool {
-    plan.has_refusals() || !judge_files(origin).refusals.is_empty()
-}
-
-fn judge_files(origin: Origin<'_>) -> Verdict {
+/// The verdict of the safeguards that need no answer of a node.
+pub(crate) fn judge_files(plan: &impl Subject, origin: Origin<'_>) -> Verdict {
     let mut verdict = Verdict::default();
     for safeguard in OF_FILES {
         safeguard.judge(origin, &mut verdict);
     }
-    verdict
+    Verdict { pins: plan.own_pins(), ..verdict }
 }
 
-fn judge_tasks(plan: &impl Subject, input: &GateInput<'_>, verdict: &mut Verdict) {
+/// Adds what the safeguards of tasks find.
+pub(crate) fn judge_tasks(plan: &impl Subject, input: &GateInput<'_>, mut verdict: Verdict) -> Verdict {
     let mut forecast = plan.forecast(input, &verdict.pins);
     for judge in OF_TASKS {
         let known_pins = verdict.pins.len();
-        judge(input, &forecast, verdict);
+        judge(input, &forecast, &mut verdict);
         if verdict.pins.len() > known_pins {
             forecast = plan.forecast(input, &verdict.pins);
         }
+    }
+    verdict
+}
+
+impl<P: Subject> Decision<P> {
+    pub(crate) fn of(plan: &P, verdict: Verdict, input: &GateInput<'_>) -> Self {
+        let mut plan = plan.clone();
+        plan.record(&verdict);
+        if plan.has_refusals() {
+            return Self::Refused(Refused { plan, verdict });
+        }
+        let seen = input.swarm.services.iter().map(|service| service.id().to_owned()).collect();
+        Self::Allowed(Allowed { plan, verdict, seen })
     }
 }
 
@@ -148,10 +157,6 @@ impl<P> Decision<P> {
             Self::Allowed(allowed) => Some(allowed),
             Self::Refused(_) => None,
         }
-    }
-
-    pub(crate) fn open_questions(&self) -> (&[ImageQuestion], &Paths) {
-        (&self.verdict().questions, &self.verdict().paths)
     }
 
     pub(crate) fn verdict(&self) -> &Verdict {

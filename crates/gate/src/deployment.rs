@@ -19,7 +19,7 @@ use skep_stack::volumes::folder;
 use skep_volumes::new_pins::{self, NewPins};
 use skep_volumes::renames;
 
-use crate::decision::is_refused_early;
+use crate::decision::judge_files;
 use crate::switch::{self, Engines};
 use crate::{Origin, StackChange};
 
@@ -86,7 +86,7 @@ pub struct Draft<'a> {
 impl Draft<'_> {
     /// Whether its files are refused by what is known so far. It is of no use to ask the nodes then.
     pub fn is_refused(&self) -> bool {
-        is_refused_early(&self.change, Origin::Deployment(self))
+        judge_files(&self.change, Origin::Deployment(self)).refuses(&self.change)
     }
 }
 

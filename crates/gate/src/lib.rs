@@ -21,7 +21,7 @@ pub mod switch;
 mod tests;
 
 pub use collect::{Source, decide};
-pub(crate) use decision::check;
+
 pub use decision::{Allowed, Decision, Refused, Subject, Verdict};
 pub(crate) use facts::Facts;
 pub use facts::{GateInput, Obstacles, Origin, Paths, Survey};

@@ -18,6 +18,7 @@ use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_world::World;
 
 use super::*;
+use crate::decision::check;
 
 struct Home {
     swarm: SwarmSnapshot,

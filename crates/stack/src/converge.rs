@@ -96,9 +96,12 @@ impl ServiceWatcher {
         let is_stopped = health.condition == Condition::Stopped;
         if self.gives_up(&replicas, &states, now) || (is_stopped && self.sent != Sent::Nothing) {
             let has_no_node = matches!(states.first(), Some((Replica::Unplaced, _)));
-            let task = replicas.failed_in_update().filter(|_| !has_no_node);
+            let task = if has_no_node { None } else { replicas.failed_in_update() };
             let is_explained = health.condition > Condition::Starting;
-            return failed(task.filter(|_| !is_explained).map_or(health.reason, cause), task);
+            return match task {
+                Some(failed_task) if !is_explained => failed(cause(failed_task), task),
+                _ => failed(health.reason, task),
+            };
         }
         let waits =
             |reason: &str| State::Underway(ServiceHealth { reason: reason.to_owned(), ..health.clone() });

@@ -19,7 +19,8 @@ pub fn warnings(
 ) -> Vec<Finding> {
     let mut found = Vec::new();
     for work in work {
-        let (service, spec) = (work.name(), &work.spec);
+        let service = work.name();
+        let spec = &work.spec;
         for path in spec.mounts().filter_map(|mount| mount.bound_path()).map(Path::new) {
             let disks = inventory
                 .swarm

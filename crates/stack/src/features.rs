@@ -11,7 +11,8 @@ pub(super) fn fit(spec: &mut Spec, running: Option<&Spec>, nodes: &[Member]) -> 
     let mut warnings = Vec::new();
     for feature @ &Feature { key, engine: needed, .. } in Feature::ALL {
         let Some(reduced) = spec.without(feature) else { continue };
-        let (used, is_manager) = (eligible(spec, nodes), |node: &Member| node.is_manager());
+        let used = eligible(spec, nodes);
+        let is_manager = |node: &Member| node.is_manager();
         let is_old = |node: &&Member| version(node).is_some_and(|version| version < needed);
         let old: Vec<_> =
             nodes.iter().filter(|node| is_manager(node) || used.contains(node)).filter(is_old).collect();

@@ -57,7 +57,8 @@ pub fn questions(work: &[ServiceChange], nodes: &[Member]) -> BTreeMap<NodeName,
                 questions.entry(name).or_default();
             }
         }
-        let (paths, volumes) = (binds(&work.spec), volumes(&work.spec));
+        let paths = binds(&work.spec);
+        let volumes = volumes(&work.spec);
         if !paths.is_empty() || !volumes.is_empty() || publishes_on_all_nodes(&work.spec) {
             for node in eligible(&work.spec, nodes) {
                 let Some(name) = name(node) else { continue };
@@ -81,7 +82,8 @@ pub fn findings(
     seen: &BTreeMap<NodeName, HostAnswer>,
     unmounted: &[(&std::path::Path, Finding)],
 ) -> (Vec<Finding>, Vec<Finding>) {
-    let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new());
+    let mut errors = unknown_plugins(work, nodes, seen);
+    let mut warnings = Vec::new();
     for work in work {
         let service = work.name();
         let all: Vec<_> =

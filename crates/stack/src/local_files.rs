@@ -1,8 +1,17 @@
 //! Finds services whose files stay behind when a task moves to another node.
 
+use skep_docker::{Member, Spec, SwarmSnapshot};
 pub use skep_plan::cluster::local_files::{
-    data_of, local_volumes, moves_between, own_data, written_data, written_folders, written_paths,
+    data_of, local_volumes, moves_between, own_data, uses, written_data, written_folders, written_paths,
 };
+
+/// The members that run a service with this volume or folder. `counts` chooses the services.
+pub fn used_on<'s>(volume: &str, swarm: &'s SwarmSnapshot, counts: fn(&Spec) -> bool) -> Vec<&'s Member> {
+    let users =
+        swarm.services.iter().filter(|service| counts(service.spec()) && uses(service.spec(), volume));
+    let used: Vec<_> = users.flat_map(|service| swarm.runs_on(service)).collect();
+    swarm.members.iter().filter(|member| used.contains(member)).collect()
+}
 
 /// How to keep a service together with its files. `node` is the node to name.
 pub fn advice(node: &str) -> String {

@@ -153,7 +153,8 @@ pub fn plan(
             running.map(|running| running.spec()),
             &observed.members,
         ));
-        let (key, image) = (service.key.clone(), service.image.clone());
+        let key = service.key.clone();
+        let image = service.image.clone();
         planned.add(
             ServiceChange { key, spec, image, running: running.cloned(), ..ServiceChange::default() },
             observed,
@@ -210,7 +211,8 @@ impl Planned {
 
 /// Warns if a service gets the image from which it was rolled back. The swarm only remembers that in its old tasks.
 fn taken_back(work: &ServiceChange, observed: &SwarmSnapshot) -> Option<Finding> {
-    let (running, image) = (work.running.as_ref()?, work.spec.image());
+    let running = work.running.as_ref()?;
+    let image = work.spec.image();
     let has_run = observed.tasks_of(running).any(|task| task.template().image() == image);
     let is_back = running.rollback().is_some();
     let statement = "it gets the image again from which it was rolled back";
@@ -252,7 +254,8 @@ fn in_order(services: &[Service]) -> Vec<&Service> {
         }
         ordered.push(service);
     }
-    let (mut seen, mut ordered) = (Vec::new(), Vec::new());
+    let mut seen = Vec::new();
+    let mut ordered = Vec::new();
     services.iter().for_each(|service| visit(service, services, &mut seen, &mut ordered));
     ordered
 }

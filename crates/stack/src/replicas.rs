@@ -55,9 +55,10 @@ impl<'a> Replicas<'a> {
         let nodes = may_start_on(spec, &swarm.members);
         let mut slots: BTreeMap<String, Vec<&Task>> = BTreeMap::new();
         for &task in tasks.iter().filter(|task| service.is_newest_run(task)) {
-            let slot = match spec.is_global() {
-                true => nodes.iter().find(|node| task.is_on(node)).map(|node| node.id().to_owned()),
-                false => Some(task.slot().unwrap_or_default().to_string()),
+            let slot = if spec.is_global() {
+                nodes.iter().find(|node| task.is_on(node)).map(|node| node.id().to_owned())
+            } else {
+                Some(task.slot().unwrap_or_default().to_string())
             };
             if let Some(slot) = slot {
                 slots.entry(slot).or_default().push(task);
@@ -161,10 +162,10 @@ impl<'a> Replicas<'a> {
     fn ended(&self, last: &'a Task) -> Option<(Replica, &'a Task)> {
         let is_limited = self.service.spec().template().has_limited_restarts()
             || (self.may_end() && last.state() == TaskState::Complete);
-        match self.has_succeeded(last) {
-            true => Some((Replica::Finished, last)),
-            false => (is_limited && last.desired_state() == TaskState::Shutdown)
-                .then_some((Replica::GivenUp, last)),
+        if self.has_succeeded(last) {
+            Some((Replica::Finished, last))
+        } else {
+            (is_limited && last.desired_state() == TaskState::Shutdown).then_some((Replica::GivenUp, last))
         }
     }
 

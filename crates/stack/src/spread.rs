@@ -32,7 +32,10 @@ pub fn uneven<'a>(services: &[&'a Service], tasks: &'a [Task], nodes: &'a [Membe
     }
     let one = |service: &&'a Service| {
         let spec = service.spec();
-        let now = places.remove(service.id()).filter(|_| is_free(spec))?;
+        if !is_free(spec) {
+            return None;
+        }
+        let now = places.remove(service.id())?;
         let ids = may_start_on(spec, nodes).into_iter().map(Member::id);
         let mut own: Counts<'_> = ids.map(|id| (id, now.get(id).copied().unwrap_or_default())).collect();
         let mut after = load.clone();

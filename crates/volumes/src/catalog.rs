@@ -16,7 +16,7 @@ use skep_inventory::suggestion;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::cluster::{ClusterView, Finding, Host, kept_labels};
 use skep_plan::plan::layout::Layout;
-use skep_stack::local_files::data_of;
+use skep_stack::local_files::uses;
 use skep_stack::pins;
 
 use super::copies::{Measures, is_unique};
@@ -185,23 +185,18 @@ impl Catalog {
         specs: impl Iterator<Item = &'s Spec> + Clone,
     ) -> Vec<String> {
         let is_its = |(dump, rule): &(&String, &VolumeRule)| {
-            specs.clone().filter(|spec| data_of(spec).any(|own| own == volume)).any(|spec| match rule {
+            specs.clone().filter(|spec| uses(spec, volume)).any(|spec| match rule {
                 VolumeRule::BeforeIn { service, .. } if service == spec.name() => true,
-                _ => rule.dump().is_some() && data_of(spec).any(|own| own == **dump),
+                _ => rule.dump().is_some() && uses(spec, dump),
             })
         };
         let is_skipped = rule_for(&self.rules, volume) == Some(&VolumeRule::Skip);
         self.rules.iter().filter(|_| is_skipped).filter(is_its).map(|(dump, _)| dump.clone()).collect()
     }
 
-    /// The specifications of all services of the swarm.
-    pub(super) fn specs(&self) -> impl Iterator<Item = &Spec> + Clone {
-        self.swarm.specs()
-    }
-
     /// Whether the inventory accepts that a volume starts empty after its node is lost.
     pub(super) fn may_be_lost(&self, volume: &str) -> bool {
-        !self.is_copied(volume) && self.dumps_of(volume, self.specs()).is_empty()
+        !self.is_copied(volume) && self.dumps_of(volume, self.swarm.specs()).is_empty()
     }
 
     /// The folder that a volume only binds, or else the name itself.
@@ -246,7 +241,7 @@ impl Catalog {
         // That node may have been replaced since.
         if labelled.len() > 1
             && labelled.iter().any(|(_, place)| *place != Place::Lost)
-            && is_unique(volume, self.specs())
+            && is_unique(volume, self.swarm.specs())
         {
             labelled.retain(|(_, place)| *place != Place::Lost);
         }
@@ -261,7 +256,7 @@ impl Catalog {
 
     /// Whether a service runs only on the node with the label of a volume.
     pub(super) fn is_followed(&self, volume: &str) -> bool {
-        self.specs().any(|spec| pins::of(spec).contains(volume))
+        self.swarm.specs().any(|spec| pins::of(spec).contains(volume))
     }
 
     /// The services that use a volume on any node.
@@ -272,7 +267,7 @@ impl Catalog {
     /// Whether a service uses a volume. The name in a service may be a template, so containers count too.
     pub(super) fn uses(&self, service: &Service, volume: &str) -> bool {
         let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
-        data_of(service.spec()).any(|own| own == volume)
+        uses(service.spec(), volume)
             || pins::of(service.spec()).contains(volume)
             || copies.flat_map(Volume::alive).any(|user| user.service.as_deref() == Some(service.name()))
     }

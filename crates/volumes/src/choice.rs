@@ -160,7 +160,7 @@ fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> R
 
 /// The dumps that an empty volume would overwrite. Without its service, these are all on the node that nothing uses.
 fn dumps(catalog: &Catalog, volume: &str, node: &NodeName) -> Vec<String> {
-    let mut dumps = catalog.dumps_of(volume, catalog.specs());
+    let mut dumps = catalog.dumps_of(volume, catalog.swarm.specs());
     if catalog.services(volume).is_empty() && !catalog.is_copied(volume) {
         let all = catalog
             .rules

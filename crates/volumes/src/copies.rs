@@ -8,7 +8,7 @@ use skep_docker::{Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::contents;
-use skep_stack::local_files::data_of;
+use skep_stack::local_files::{self, uses};
 use skep_stack::pins;
 
 /// What a node has at the path of a volume or folder.
@@ -29,7 +29,7 @@ pub type Measures = BTreeMap<(NodeName, String), Measure>;
 
 /// Whether a volume should exist only once: a service with one task uses it, and none that is meant for several nodes.
 pub fn is_unique<'s>(volume: &str, specs: impl Iterator<Item = &'s Spec>) -> bool {
-    let users: Vec<_> = specs.filter(|spec| data_of(spec).any(|own| own == volume)).collect();
+    let users: Vec<_> = specs.filter(|spec| uses(spec, volume)).collect();
     let is_spread =
         |spec: &Spec| spec.is_global() || (spec.replicas() > Some(1) && !pins::of(spec).contains(volume));
     let is_template = volume.contains("{{");
@@ -38,10 +38,8 @@ pub fn is_unique<'s>(volume: &str, specs: impl Iterator<Item = &'s Spec>) -> boo
 
 /// The nodes on which a service runs that needs this volume.
 pub(super) fn used_on(volume: &str, swarm: &SwarmSnapshot) -> Vec<NodeName> {
-    let needs_it = |spec: &Spec| !pins::runs_anywhere(spec) && data_of(spec).any(|own| own == volume);
-    let users = swarm.services.iter().filter(|service| needs_it(service.spec()));
-    let used: Vec<_> = users.flat_map(|service| swarm.runs_on(service)).collect();
-    swarm.members.iter().filter(|member| used.contains(member)).map(|member| member.name().into()).collect()
+    let members = local_files::used_on(volume, swarm, |spec| !pins::runs_anywhere(spec));
+    members.into_iter().map(|member| member.name().into()).collect()
 }
 
 /// The warning about a volume that these nodes have. None unless two of the copies have files or are in use.

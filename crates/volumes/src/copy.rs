@@ -32,7 +32,8 @@ pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Pu
     if !refusals.is_empty() {
         return Plan::refused(refusals);
     }
-    let followed: BTreeSet<_> = catalog.specs().flat_map(pins::of).filter(|_| names.is_empty()).collect();
+    let followed: BTreeSet<_> =
+        catalog.swarm.specs().flat_map(pins::of).filter(|_| names.is_empty()).collect();
     let is_lost = |volume: &&String| {
         let is_here =
             matches!(catalog.whereabouts(volume), Whereabouts::OnItsNode(_) | Whereabouts::OnOtherNode(_));

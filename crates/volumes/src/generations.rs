@@ -32,7 +32,7 @@ impl Catalog {
             _ if volume.starts_with(SHARE) => false,
             0 if self.is_unbound(volume) => false,
             0 if self.services(volume).is_empty() => self.recorded(volume).is_some() || kept().count() < 2,
-            _ if is_unique(volume, self.specs()) => true,
+            _ if is_unique(volume, self.swarm.specs()) => true,
             0 => self.is_followed(volume),
             labelled => labelled == 1,
         }

@@ -42,7 +42,9 @@ impl<'c> Hold<'c> {
     /// The other volumes that the services follow, and that no node has which answers. Returns the steps that bring their
     /// labels along, and whether the services can start then. They keep waiting for a volume whose data matter.
     pub(super) fn take_siblings(&mut self) -> Result<(Vec<Step>, bool), Finding> {
-        let (catalog, mut steps, mut is_whole) = (self.catalog, Vec::new(), true);
+        let catalog = self.catalog;
+        let mut steps = Vec::new();
+        let mut is_whole = true;
         let Some(target) = catalog.member(self.target) else { return Ok((steps, true)) };
         let followed: BTreeSet<_> =
             self.services.iter().flat_map(|service| pins::of(service.spec())).collect();
@@ -141,7 +143,8 @@ impl<'c> Hold<'c> {
         };
         let is_paused = self.catalog.member(node).is_some_and(|member| member.is_paused());
         for volume in self.catalog.volumes.get(node).into_iter().flatten() {
-            let (is_ours, name) = (self.volumes.contains(&volume.name), &volume.name);
+            let is_ours = self.volumes.contains(&volume.name);
+            let name = &volume.name;
             for user in volume.alive() {
                 let (message, help) = match (is_ours, is_held(&user.service)) {
                     (true, false) => (
@@ -182,7 +185,8 @@ impl<'c> Hold<'c> {
     /// Lets all services follow the volumes. `now_on` get the label first, so that no task is replaced.
     pub(super) fn pin(&self, now_on: &[&Member]) -> Vec<Step> {
         let pin = |service: &&Service| {
-            let (volumes, service) = (self.unpinned(service), service.name().to_owned());
+            let volumes = self.unpinned(service);
+            let service = service.name().to_owned();
             (!volumes.is_empty()).then(|| step(self.target, BackupAction::Pin { service, volumes }))
         };
         let pins: Vec<_> = self.services.iter().filter_map(pin).collect();
@@ -205,8 +209,10 @@ impl<'c> Hold<'c> {
 
     /// The same, for a member whose labels an earlier step has changed.
     pub(super) fn relabel(&self, member: &Member, place: Option<Place>) -> Step {
-        let (node_id, name) = (member.id().to_owned(), member.name().to_owned());
-        let (volumes, value) = (self.volumes.to_vec(), place.map(|place| place.to_string()));
+        let node_id = member.id().to_owned();
+        let name = member.name().to_owned();
+        let volumes = self.volumes.to_vec();
+        let value = place.map(|place| place.to_string());
         step(self.target, BackupAction::Label { node_id, name, volumes, value })
     }
 

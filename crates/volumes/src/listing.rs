@@ -119,7 +119,7 @@ fn absent(catalog: &Catalog, node: &NodeName, volume: &str, entry: &Entry) -> Op
 
 /// The warnings about volumes that services wait for.
 pub fn missed(catalog: &Catalog) -> Vec<Finding> {
-    let followed: BTreeSet<_> = catalog.specs().flat_map(pins::of).collect();
+    let followed: BTreeSet<_> = catalog.swarm.specs().flat_map(pins::of).collect();
     followed.iter().filter_map(|volume| catalog.missed(volume)).collect()
 }
 
@@ -146,7 +146,7 @@ pub fn doubled(catalog: &Catalog) -> Vec<Finding> {
     let names: BTreeSet<_> =
         catalog.volumes.values().flatten().filter(|one| one.kind.is_movable()).map(|one| &one.name).collect();
     let unique = names.into_iter().filter(|name| {
-        is_unique(name, catalog.specs()) && rule_for(&catalog.rules, name) != Some(&VolumeRule::Cache)
+        is_unique(name, catalog.swarm.specs()) && rule_for(&catalog.rules, name) != Some(&VolumeRule::Cache)
     });
     let unique = unique.filter(|name| !is_folder(name) || catalog.is_copied(name));
     unique
@@ -159,7 +159,7 @@ pub fn doubled(catalog: &Catalog) -> Vec<Finding> {
 fn present_row(catalog: &Catalog, node: &NodeName, volume: &Volume) -> Row {
     let is_awaited =
         catalog.entry(node, &volume.name).is_some_and(|entry| entry.presence == Presence::Awaited);
-    let is_own = !is_unique(&volume.name, catalog.specs()) && volume.alive().next().is_some();
+    let is_own = !is_unique(&volume.name, catalog.swarm.specs()) && volume.alive().next().is_some();
     let is_current = is_own || catalog.current(&volume.name).contains(node);
     let state = match volume.kind {
         VolumeKind::Anonymous => RowState::Anonymous,

@@ -246,8 +246,13 @@ fn finish(
         volumes.iter().any(|volume| pins::place(new, volume).is_some_and(|place| place != Place::Here));
     // The other node may have begun a generation before the move was given up.
     let is_outranked = volumes.iter().any(|volume| catalog.recorded(volume).is_some_and(|real| real != *to));
-    let mut steps = Vec::from_iter(catalog.begin(to, volumes).filter(|_| was_held || is_outranked));
-    steps.extend(hold.label(new, Some(Place::Here)).filter(|_| is_unchanged || was_held));
+    let mut steps = Vec::new();
+    if was_held || is_outranked {
+        steps.extend(catalog.begin(to, volumes));
+    }
+    if is_unchanged || was_held {
+        steps.extend(hold.label(new, Some(Place::Here)));
+    }
     // Also if nothing is left to change, "all is well" must be about what runs.
     let is_down =
         hold.services.iter().any(|one| !catalog.swarm.tasks_of(one).any(|task| catalog.swarm.runs(task)));

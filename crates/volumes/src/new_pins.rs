@@ -145,8 +145,9 @@ pub fn plan(volumes: &BTreeSet<String>, specs: &[Spec], catalog: &Catalog, silen
 
 /// Pins services that run already, without a deployment. `via` does the steps.
 pub fn of_running(volumes: &BTreeSet<String>, catalog: &Catalog, via: &NodeName) -> Plan {
-    let specs: Vec<_> = catalog.specs().cloned().collect();
-    let (mut steps, mut asked) = (Vec::new(), Vec::new());
+    let specs: Vec<_> = catalog.swarm.specs().cloned().collect();
+    let mut steps = Vec::new();
+    let mut asked = Vec::new();
     for volume in volumes {
         let mut hold = Hold::of(catalog, std::slice::from_ref(volume), via);
         hold.services.retain(|service| followers(volume, &specs).any(|spec| spec == service.spec()));
@@ -398,7 +399,8 @@ impl<'a> Question<'a> {
 /// Whether a service may have written to a volume. The swarm forgets the tasks of a node that is removed, so the lack of
 /// tasks proves nothing, unless the service is not meant to have any.
 fn may_have_run(service: &Service, volume: &str, swarm: &SwarmSnapshot) -> bool {
-    let (spec, tasks) = (service.spec(), || swarm.tasks_of(service));
+    let spec = service.spec();
+    let tasks = || swarm.tasks_of(service);
     pins::of(spec).contains(volume)
         || tasks().any(|task| task.container_id().is_some())
         || !(spec.is_off()

@@ -1,8 +1,8 @@
 //! Chooses the node for a volume that does not exist yet. The service stays there, so this does the scheduler's work.
 
 use skep_agent::backup::folders::labelled_volume;
-use skep_docker::{Member, Mount, Service, Spec};
-use skep_stack::local_files::data_of;
+use skep_docker::{Member, Mount, Service, Spec, Task};
+use skep_stack::local_files::{data_of, uses};
 use skep_stack::pins::{self, NewLabel};
 use skep_stack::placement::eligible;
 
@@ -10,7 +10,7 @@ use super::Catalog;
 
 /// The services that have to run where a volume is.
 pub(super) fn followers<'s>(volume: &'s str, specs: &'s [Spec]) -> impl Iterator<Item = &'s Spec> {
-    let follows = move |spec: &Spec| pins::needs_its_files(spec) && data_of(spec).any(|own| own == volume);
+    let follows = move |spec: &Spec| pins::needs_its_files(spec) && uses(spec, volume);
     specs.iter().filter(move |spec| pins::of(spec).contains(volume) || follows(spec))
 }
 
@@ -26,50 +26,102 @@ pub(super) fn choose<'c>(
     catalog: &'c Catalog,
     chosen: &[NewLabel],
 ) -> Option<&'c Member> {
-    let (swarm, users) = (&catalog.swarm, || followers(volume, specs));
-    let has = |member: &Member, other: &str| {
-        pins::place(member, other).is_some()
-            || chosen.iter().any(|label| label.volume == other && label.node_id == member.id())
-    };
-    let others: Vec<_> = users().flat_map(|spec| data_of(spec).chain(pins::of(spec))).collect();
-    let tasks = |member: &'c Member| {
+    let users: Vec<_> = followers(volume, specs).collect();
+    let their_data = users.iter().flat_map(|spec| data_of(spec).chain(pins::of(spec))).collect();
+    let search = Search { catalog, specs, chosen, users, their_data };
+    catalog
+        .swarm
+        .members
+        .iter()
+        .filter(|member| search.accepts(member))
+        .min_by_key(|member| search.rank(member))
+}
+
+/// The search for the node of one volume.
+struct Search<'a> {
+    catalog: &'a Catalog,
+    /// The specifications after the plan.
+    specs: &'a [Spec],
+    /// The nodes that other new volumes have got.
+    chosen: &'a [NewLabel],
+    /// The services that follow the volume.
+    users: Vec<&'a Spec>,
+    /// All their volumes and folders.
+    their_data: Vec<String>,
+}
+
+/// What speaks against a node, the weightiest first. The node with the lowest rank gets the volume.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank<'m> {
+    missing_data: usize,
+    lacks_a_disk: bool,
+    takes_no_tasks: bool,
+    obstacles: usize,
+    volumes: usize,
+    tasks: usize,
+    name: &'m str,
+}
+
+impl Search<'_> {
+    fn accepts(&self, member: &Member) -> bool {
+        let has_some_data = self.their_data.iter().any(|volume| self.has(member, volume));
+        (member.takes_tasks() || has_some_data) && allows(member, self.users.iter().copied())
+    }
+
+    fn rank<'m>(&self, member: &'m Member) -> Rank<'m> {
+        let labelled = member.labels().pairs().filter_map(|(key, _)| labelled_volume(key));
+        let chosen = self.chosen.iter().filter(|label| label.node_id == member.id());
+        let lacks_disk = |folder: &String| self.catalog.layout.missing_disk(folder, member.name()).is_some();
+        Rank {
+            missing_data: self.their_data.iter().filter(|volume| !self.has(member, volume)).count(),
+            lacks_a_disk: self.their_data.iter().any(lacks_disk),
+            takes_no_tasks: !member.takes_tasks(),
+            obstacles: self.obstacles(member),
+            volumes: labelled.count() + chosen.count(),
+            tasks: self.tasks_on(member).count(),
+            name: member.name(),
+        }
+    }
+
+    /// Whether a member has the label of a volume, or is going to get it.
+    fn has(&self, member: &Member, volume: &str) -> bool {
+        let is_chosen = |label: &NewLabel| label.volume == volume && label.node_id == member.id();
+        pins::place(member, volume).is_some() || self.chosen.iter().any(is_chosen)
+    }
+
+    fn tasks_on(&self, member: &Member) -> impl Iterator<Item = &Task> {
+        let swarm = &self.catalog.swarm;
         swarm.tasks.iter().filter(move |task| task.is_on(member) && swarm.is_alive(task))
-    };
-    let obstacles = |member: &'c Member| {
-        let is_there = |service: &&Service| tasks(member).any(|task| service.has(task));
-        let is_other = |there: &&Spec| users().all(|own| own.name() != there.name());
-        let there: Vec<_> =
-            swarm.services.iter().filter(is_there).map(|one| one.spec()).filter(is_other).collect();
-        let planned = specs.iter().filter(|spec| {
-            data_of(spec).any(|own| has(member, &own)) && swarm.service(spec.name()).is_none()
-        });
-        let there: Vec<_> = there.into_iter().chain(planned.filter(is_other)).collect();
-        let reserved: u64 = there.iter().copied().chain(users()).map(Spec::reserved_memory).sum();
-        let ports = users().flat_map(|own| own.ports()).filter(|port| port.on_host && port.is_fixed());
-        let mut paths = users().flat_map(|own| own.mounts()).filter_map(Mount::path_of_node);
-        usize::from(member.memory().is_some_and(|memory| reserved > memory))
-            + ports.filter(|port| there.iter().any(|other| other.ports().any(|own| own == *port))).count()
-            + paths
-                .by_ref()
-                .filter(|path| {
-                    !catalog.measures.contains_key(&(member.name().into(), catalog.data_name(path)))
-                })
-                .count()
-    };
-    let order = |member: &&'c Member| {
-        let labels = member.labels().pairs().filter_map(|(key, _)| labelled_volume(key)).count();
-        let volumes = labels + chosen.iter().filter(|label| member.id() == label.node_id).count();
-        let lacks_others = others.iter().filter(|other| !has(member, other)).count();
-        (
-            lacks_others,
-            others.iter().any(|folder| catalog.layout.missing_disk(folder, member.name()).is_some()),
-            !member.takes_tasks(),
-            obstacles(member),
-            volumes,
-            tasks(member).count(),
-            member.name(),
-        )
-    };
-    let may_get_it = |member: &&Member| member.takes_tasks() || others.iter().any(|other| has(member, other));
-    swarm.members.iter().filter(may_get_it).filter(|member| allows(member, users())).min_by_key(order)
+    }
+
+    /// How many things would keep the users of the volume from starting there.
+    fn obstacles(&self, member: &Member) -> usize {
+        let neighbours = self.neighbours(member);
+        let reserved: u64 = neighbours.iter().chain(&self.users).copied().map(Spec::reserved_memory).sum();
+        let lacks_memory = member.memory().is_some_and(|memory| reserved > memory);
+
+        let ports =
+            self.users.iter().flat_map(|user| user.ports()).filter(|port| port.on_host && port.is_fixed());
+        let taken_ports =
+            ports.filter(|port| neighbours.iter().any(|other| other.ports().any(|own| own == *port)));
+
+        let paths = self.users.iter().flat_map(|user| user.mounts()).filter_map(Mount::path_of_node);
+        let exists =
+            |path| self.catalog.measures.contains_key(&(member.name().into(), self.catalog.data_name(path)));
+        let missing_paths = paths.filter(|path| !exists(path));
+
+        usize::from(lacks_memory) + taken_ports.count() + missing_paths.count()
+    }
+
+    /// The other services that run on a member, or that are new and will follow their data to it.
+    fn neighbours(&self, member: &Member) -> Vec<&Spec> {
+        let swarm = &self.catalog.swarm;
+        let runs_there = |service: &&Service| self.tasks_on(member).any(|task| service.has(task));
+        let comes = |spec: &&Spec| {
+            swarm.service(spec.name()).is_none() && data_of(spec).any(|volume| self.has(member, &volume))
+        };
+        let running = swarm.services.iter().filter(runs_there).map(Service::spec);
+        let is_other = |spec: &&Spec| self.users.iter().all(|user| user.name() != spec.name());
+        running.chain(self.specs.iter().filter(comes)).filter(is_other).collect()
+    }
 }

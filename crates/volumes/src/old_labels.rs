@@ -19,14 +19,16 @@ use super::new_place::followers;
 pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
     let keys = catalog.swarm.members.iter().flat_map(|member| member.labels().pairs());
     let labelled = keys.filter_map(|(key, _)| labelled_volume(key));
-    let saved = catalog.specs().flat_map(data_of).filter(|volume| needs_pin(catalog, volume));
+    let saved = catalog.swarm.specs().flat_map(data_of).filter(|volume| needs_pin(catalog, volume));
     let volumes: BTreeSet<_> = labelled.chain(saved).collect();
     Plan::of(PhaseName::Labels, volumes.iter().flat_map(|volume| correct(catalog, volume, via)).collect())
 }
 
 /// Whether the backups have a volume that exists only once. It may have got its label after the backup of the swarm.
 fn needs_pin(catalog: &Catalog, volume: &str) -> bool {
-    catalog.is_copied(volume) && catalog.newest_backup(volume).is_some() && is_unique(volume, catalog.specs())
+    catalog.is_copied(volume)
+        && catalog.newest_backup(volume).is_some()
+        && is_unique(volume, catalog.swarm.specs())
 }
 
 fn correct(catalog: &Catalog, volume: &String, via: &NodeName) -> Vec<Step> {
@@ -43,7 +45,7 @@ fn correct(catalog: &Catalog, volume: &String, via: &NodeName) -> Vec<Step> {
         steps.extend(emptied.map(|(member, _)| hold.relabel(member, Some(Place::Lost))));
     }
     if needs_pin(catalog, volume) {
-        let specs = Vec::from_iter(catalog.specs().cloned());
+        let specs = Vec::from_iter(catalog.swarm.specs().cloned());
         hold.services.retain(|service| followers(volume, &specs).any(|spec| spec == service.spec()));
         steps.extend(hold.pin(&[]));
     }

@@ -59,7 +59,8 @@ pub fn plans(
     wanted: &Restore,
     chosen: Vec<Result<(Route, Listed), Finding>>,
 ) -> (Plan, Vec<Plan>) {
-    let (mut steps, mut warnings) = (Vec::new(), Vec::new());
+    let mut steps = Vec::new();
+    let mut warnings = Vec::new();
     let mut failures: Vec<_> = chosen.iter().filter_map(|one| one.clone().err()).collect();
     for group in groups(catalog, chosen.into_iter().flatten().collect()) {
         match steps_of(catalog, wanted, &group) {
@@ -87,7 +88,8 @@ pub fn part(catalog: &Catalog, (Route { volume, of, on }, snapshot): &Backup, pa
     {
         return Plan::refused(vec![refusal]);
     }
-    let (of, path) = (snapshot.repository.as_ref().unwrap_or(of).clone(), format!("{}{path}", snapshot.top));
+    let of = snapshot.repository.as_ref().unwrap_or(of).clone();
+    let path = format!("{}{path}", snapshot.top);
     let action =
         BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(catalog.now), path };
     Plan::of(PhaseName::Backup, vec![step(on, action)])
@@ -105,15 +107,16 @@ fn groups(catalog: &Catalog, backups: Vec<Backup>) -> Vec<Vec<Backup>> {
 fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec<Step>, Finding> {
     let on = &group[0].0.on;
     catalog.check_ready(on)?;
-    let (mut fetches, mut swaps) = (Vec::new(), Vec::new());
+    let mut fetches = Vec::new();
+    let mut swaps = Vec::new();
     for (route, snapshot) in group {
         let volume = destination(catalog, wanted, route)?;
         let own = catalog.entry(&route.of, &route.volume).filter(|_| wanted.into.is_none());
         let labels = own.map(|entry| entry.labels.clone()).unwrap_or_default();
         let replaces = catalog.volume(on, &volume).is_some_and(|it| it.kind.is_movable());
         swaps.push(step(on, BackupAction::Swap { volume: volume.clone(), replaces, labels }));
-        let (of, snapshot) =
-            (snapshot.repository.as_ref().unwrap_or(&route.of).clone(), Some(snapshot.chosen(catalog.now)));
+        let of = snapshot.repository.as_ref().unwrap_or(&route.of).clone();
+        let snapshot = Some(snapshot.chosen(catalog.now));
         fetches.push(step(on, BackupAction::Fetch { volume, of, snapshot }));
     }
     let first = &group[0].0.volume;
@@ -195,9 +198,12 @@ fn around(
     let held = hold.services.iter().copied().filter(|one| hold.unpinned(one).is_empty() || !stays_away(one));
     hold.services = held.collect();
     let (siblings, is_whole) = hold.take_siblings()?;
-    hold.check_pins(|service| match service.spec().is_global() || service.spec().is_job() {
-        true => format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards"),
-        false => format!("stop it first: `docker service scale {}=0`", service.name()),
+    hold.check_pins(|service| {
+        if service.spec().is_global() || service.spec().is_job() {
+            format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards")
+        } else {
+            format!("stop it first: `docker service scale {}=0`", service.name())
+        }
     })?;
     hold.check_stop(on, force)?;
     let Some(target) = target else { return Ok(Default::default()) };
@@ -258,7 +264,8 @@ fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Ve
         doubts.push(Finding::new(&[], message, "restore each such folder by its own name"));
     }
     for service in catalog.services(volume) {
-        let (image, service_name) = (service.spec().image(), service.name());
+        let image = service.spec().image();
+        let service_name = service.name();
         if let Some(then) =
             snapshot.image.as_ref().filter(|_| catalog.services(volume).len() == 1 && !snapshot.is_of(image))
         {

@@ -30,7 +30,10 @@ pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
 
 /// Lets the services of a new machine start, if it has their volumes after all, or if these do not matter.
 fn release(catalog: &Catalog, node: &NodeName, pinned: &[String], via: &NodeName) -> Option<Step> {
-    let member = catalog.member(node).filter(|_| catalog.answers(node))?;
+    if !catalog.answers(node) {
+        return None;
+    }
+    let member = catalog.member(node)?;
     let labelled = member.labels().pairs().filter_map(|(key, _)| labelled_volume(key));
     let mut volumes: Vec<_> = labelled
         .filter(|one| pins::place(member, one) == Some(Place::Lost) && !pinned.contains(one))

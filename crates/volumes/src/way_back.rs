@@ -129,7 +129,7 @@ impl Catalog {
             }
             (None, None) => None,
         };
-        let dumps = self.dumps_of(volume, self.specs());
+        let dumps = self.dumps_of(volume, self.swarm.specs());
         match found {
             Whereabouts::OnItsNode(node) | Whereabouts::OnOtherNode(node) => {
                 format!("`skep volume use {word} {node}` starts it with the copy that {node} has")

@@ -80,11 +80,12 @@ pub fn judge(input: &LookInput<'_>) -> Look {
         Problem::new(ProblemKind::Differs, Subject::Node(open.node.name.clone()), finding)
     }));
     let busy = busy(view, &troubles);
-    let missing =
-        swarm.filter(|_| busy.nodes.is_empty()).into_iter().flat_map(|all| missing_stacks(view, all));
-    problems.extend(missing.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
-    let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
-    problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
+    if busy.nodes.is_empty() {
+        let missing = swarm.into_iter().flat_map(|all| missing_stacks(view, all));
+        let differences = missing.chain(volume_labels::unfinished(view));
+        problems
+            .extend(differences.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
+    }
     let stopped = match restoring::unfinished(view) {
         Some(finding) => Some((finding, true)),
         None => plan::shutdown::not_started(view),

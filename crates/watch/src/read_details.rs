@@ -28,7 +28,8 @@ pub fn tasks(swarm: &SwarmSnapshot, meter: &Meter) -> BTreeMap<NodeName, Vec<Tas
         let node = NodeName::from(node.name());
         let used = meter.container(&node, task.container_id().unwrap_or_default());
         let (memory, processor) = used.unwrap_or_default();
-        let (name, state) = (task_name(service, task), task.state().to_owned());
+        let name = task_name(service, task);
+        let state = task.state().to_owned();
         let is_uncounted = used.is_some() && memory.is_none();
         all.entry(node).or_default().push(TaskDetails {
             name,
@@ -73,7 +74,8 @@ pub fn deployments(swarm: &SwarmSnapshot) -> Vec<Deployment> {
     let mut services: Vec<_> = swarm.services.iter().map(|service| (began(service), service)).collect();
     services.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
     let deployment = |(at, service): (_, &Service)| {
-        let (spec, before) = (service.spec(), service.previous());
+        let spec = service.spec();
+        let before = service.previous();
         let (condition, result) = match (service.rollback(), service.update()) {
             (Some(Rollback::Underway), _) => (Condition::Starting, "rolling back"),
             (Some(Rollback::Done | Rollback::DoneAsUpdate), _) => (Condition::Failed, "rolled back"),

@@ -31,8 +31,11 @@ fn line(about: impl ToString, tone: Tone, text: impl Into<String>) -> StatusLine
 }
 
 pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> {
-    let (mut lines, mut instances, mut ledger) = (Vec::new(), BTreeMap::new(), None);
-    let (mut swarm, mut head) = (SwarmSnapshot::default(), None);
+    let mut lines = Vec::new();
+    let mut instances = BTreeMap::new();
+    let mut ledger = None;
+    let mut swarm = SwarmSnapshot::default();
+    let mut head = None;
     let follows = run.inventory.serve.as_ref().is_some_and(|serve| serve.policy.repository.is_some());
     super::reached(sessions)?;
     for (node, session) in sessions {
@@ -84,7 +87,8 @@ pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failu
 
 /// A table, and below it the details of each line that has some.
 fn text(lines: &[StatusLine], surface: &Surface) -> String {
-    let (mut table, mut details) = (Table::new(&["what", "state"]), String::new());
+    let mut table = Table::new(&["what", "state"]);
+    let mut details = String::new();
     for line in lines {
         let (first, rest) = line.text.split_once('\n').unwrap_or((&line.text, ""));
         table.row(vec![line.about.as_str().into(), Cell::new(first, line.tone)]);
@@ -138,7 +142,8 @@ fn about_ledger(ledger: &Ledger, swarm: &SwarmSnapshot) -> Vec<StatusLine> {
         Vec::from_iter(ledger.lease.iter().map(|(node, _)| line(node, Tone::Accent, "is deploying")));
     if let Some((commit, (outcome, runs))) = ledger.commit.as_ref().zip(ledger.outcome(swarm)) {
         let differences = ledger.differences(swarm);
-        let (id, when) = (format!("commit {:.7}", commit.id), ago(commit.at));
+        let id = format!("commit {:.7}", commit.id);
+        let when = ago(commit.at);
         let again = "`skep serve log` shows more; push a fix, or try again with `skep serve now`";
         lines.push(match commit.problems.join("\n") {
             _ if runs => line(id, Tone::Good, format!("deployed {when}")),

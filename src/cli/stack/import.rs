@@ -74,7 +74,8 @@ async fn show_unknown(common: &Common) -> Result<u8, Failure> {
     let mut projects = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(&inventory)));
     let replaced = Replaced::read(&inventory, &swarm);
     projects.retain(|it| replaced.stack_of(it).is_none());
-    let (stacks, printer) = (outside(&swarm, &inventory), common.printer());
+    let stacks = outside(&swarm, &inventory);
+    let printer = common.printer();
     let rows = rows(&Vec::from_iter(stacks.iter().copied()), &swarm, &projects);
     for (node, fault) in &faults {
         let unknown =

@@ -41,7 +41,8 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
             false => String::new(),
         };
         let image = &without_digest(task.template().image());
-        let (since, desired) = (task.since_text(), task.desired_state());
+        let since = task.since_text();
+        let desired = task.desired_state();
         if printer.json() {
             let task = json!({ "task": name_of(task), "id": task.id(), "node": node_of(task), "state": state.as_str(), "desired": desired.as_str(), "since": since, "image": image, "error": error });
             printer.result(&task.to_string());

@@ -32,8 +32,8 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
     let target = target(&inventory, which.target)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::VolumeLs)?;
     let flow = Workflow::open(run, false).await?;
-    let (names, sizes) =
-        (&Vec::from_iter(volume.map(str::to_owned)), if volume.is_some() { Sizes::No } else { Sizes::Yes });
+    let names = &Vec::from_iter(volume.map(str::to_owned));
+    let sizes = if volume.is_some() { Sizes::No } else { Sizes::Yes };
     let mut catalog =
         catalog::read_for(flow.connections(), &Wanted { sizes, names, target, ..Wanted::default() }).await;
     let listed = match volume {
@@ -47,7 +47,8 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
     };
     flow.run.leave(&flow.fleet.sessions).await;
     listed?;
-    let (printer, mut code) = (common.printer(), exit::OK);
+    let printer = common.printer();
+    let mut code = exit::OK;
     for node in flow.view().chosen().map(|node| &node.name).filter(|node| !catalog.volumes.contains_key(node))
     {
         let why = flow.fleet.unreachable.get(node).map_or("its engine does not answer", |fault| &fault.cause);
@@ -63,7 +64,8 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
 }
 
 fn volumes(connections: Connections<'_>, catalog: &Catalog) {
-    let (printer, mut rows) = (connections.run.common.printer(), rows(catalog));
+    let printer = connections.run.common.printer();
+    let mut rows = rows(catalog);
     rows.retain(|row| connections.run.choices.includes(&row.node));
     let inventory = connections.run.inventory;
     // Shares and placed files are not data of a service.
@@ -224,8 +226,9 @@ async fn backups(
     volume: &str,
     target: usize,
 ) -> Result<(), Failure> {
-    let (printer, mut backups, mut all) =
-        (connections.run.common.printer(), Backups::new(connections, catalog, target), Vec::new());
+    let printer = connections.run.common.printer();
+    let mut backups = Backups::new(connections, catalog, target);
+    let mut all = Vec::new();
     let mut nodes =
         Vec::from_iter(catalog.states.iter().filter(|(_, state)| state.volumes.contains_key(volume)));
     // A renamed node also lists the repository of its earlier name.

@@ -70,9 +70,10 @@ async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result
     // An older engine may fail to read the state, but here that does no harm.
     let any_engine = Manifest { engine: "0".to_owned(), ..backup.manifest.clone() };
     start(&mut flow, backup, &any_engine, &node).await?;
-    let found = match flow.is_well() {
-        true => Some(apply::ask_engine(&flow.fleet.sessions, &node, Engine::holdings).await?),
-        false => None,
+    let found = if flow.is_well() {
+        Some(apply::ask_engine(&flow.fleet.sessions, &node, Engine::holdings).await?)
+    } else {
+        None
     };
     let code = flow.end().await;
     match found {

@@ -25,8 +25,9 @@ pub(crate) async fn ensure(
     manager: &Manager,
     needs: Needs,
 ) -> Result<(), Failure> {
-    let (logins, mut shown, printer) =
-        (Logins::of_environment(), StackPlan::of("*"), connections.run.common.printer());
+    let logins = Logins::of_environment();
+    let mut shown = StackPlan::of("*");
+    let printer = connections.run.common.printer();
     let transfers = Box::pin(transfer::plan(connections, manager, needs, &logins, &mut shown)).await;
     if let Some(problem) = shown.problems.first() {
         return Err(Failure::failed(&problem.message).help(problem.help()));
@@ -54,18 +55,21 @@ pub(crate) async fn refill(
 /// Gives the nodes that have joined the images that they cannot pull. A global service starts there at once, so this
 /// returns a failure for each one whose image stays away.
 pub(crate) async fn supply_newcomers(connections: Connections<'_>) -> Vec<Failure> {
-    let (joined, mut failures) = (&connections.fleet.joined, Vec::new());
+    let joined = &connections.fleet.joined;
+    let mut failures = Vec::new();
     let is_needed = !joined.is_empty() && !connections.run.stop.is_asked();
-    let Some(manager) = manager::of(connections.run, connections.fleet).filter(|_| is_needed) else {
+    if !is_needed {
         return failures;
-    };
+    }
+    let Some(manager) = manager::of(connections.run, connections.fleet) else { return failures };
     let Ok(swarm) = manager.snapshot().await else { return failures };
     let needs = needs_of(&swarm, |spec, node| !spec.is_global() && joined.contains(node));
     if let Err(failure) = ensure(connections, &manager, needs).await {
         connections.run.print_failure(&failure);
     }
     for spec in swarm.specs().filter(|spec| spec.is_global()) {
-        let (mut need, mut needs) = (Need::of(spec, &swarm), Needs::new());
+        let mut need = Need::of(spec, &swarm);
+        let mut needs = Needs::new();
         need.allowed.retain(|node| joined.contains(node));
         let effect = format!("{} cannot start on {}", spec.name(), list(&Vec::from_iter(&need.allowed)));
         Need { candidates: need.allowed.clone(), ..need }.add_to(&mut needs, spec);

@@ -33,7 +33,8 @@ const ENGINES: [(&str, &[&str]); 2] =
     [("docker", &["save"]), ("podman", &["save", "--format", "oci-archive"])];
 
 pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) -> Result<u8, Failure> {
-    let (inventory, image) = (load_without_files(common)?, checked(name)?);
+    let inventory = load_without_files(common)?;
+    let image = checked(name)?;
     let (flow, manager, observed) = Workflow::begin_on_swarm(common, &inventory, Command::ImagePush).await?;
     let pushed = tokio::select! {
         pushed = read(&flow.run, &image, archive) => pushed?,
@@ -41,7 +42,8 @@ pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) ->
     };
     let (transfer, code) = plan(flow.connections(), &pushed, &observed).await?;
     let is_known = pushed::find(&observed, name).is_some_and(|(_, known)| known == pushed);
-    let (printer, nodes) = (common.printer(), &transfer.shown.nodes);
+    let printer = common.printer();
+    let nodes = &transfer.shown.nodes;
     if is_known && nodes.is_empty() {
         printer.note(&format!("Nothing to do: the nodes that answer have this version of {}.", pushed.name));
         return Ok(flow.end_on_swarm(code, None).await);
@@ -87,18 +89,18 @@ fn checked(name: &str) -> Result<Image, Failure> {
 
 /// Reads the image into the cache.
 async fn read(run: &Run<'_>, image: &Image, archive: Option<&Path>) -> Result<Pushed, Failure> {
-    let (printer, name) = (run.common.printer(), image.familiar());
+    let printer = run.common.printer();
+    let name = image.familiar();
     let _activity = Activity::begin(&printer, &format!("reading {name}"));
     let digest = match archive {
         Some(path) => {
             let unreadable = |why: String| Failure::usage(format!("cannot read {}: {why}", path.display()));
-            let read = match path == Path::new("-") {
-                true => run.downloads.import(io::stdin(), image).await,
-                false => {
-                    run.downloads
-                        .import(File::open(path).map_err(|error| unreadable(error.to_string()))?, image)
-                        .await
-                }
+            let read = if path == Path::new("-") {
+                run.downloads.import(io::stdin(), image).await
+            } else {
+                run.downloads
+                    .import(File::open(path).map_err(|error| unreadable(error.to_string()))?, image)
+                    .await
             };
             read.map_err(unreadable)?
         }
@@ -189,7 +191,9 @@ async fn plan(
             list(&left_out)
         ));
     }
-    let (name, mut nodes, mut code) = (pushed.local_name(), Vec::new(), exit::OK);
+    let name = pushed.local_name();
+    let mut nodes = Vec::new();
+    let mut code = exit::OK;
     for (node, images) in
         ask_engines(connections, |node| chosen.contains(&node), async |_, api| stored(api).await).await
     {
@@ -208,7 +212,8 @@ async fn plan(
         unlocated: None,
         login: None,
     };
-    let (required, shown) = (nodes.iter().cloned().collect(), NewImage { image: name, nodes, shared: true });
+    let required = nodes.iter().cloned().collect();
+    let shown = NewImage { image: name, nodes, shared: true };
     Ok((
         Transfer {
             shown,

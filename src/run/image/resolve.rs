@@ -135,9 +135,10 @@ async fn fit_to_nodes(
             continue;
         }
         let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
-        let far = match connections.run.downloads.is_bundled(&found.digest) {
-            true => nodes,
-            false => reach::far(connections, &nodes, &image, logins.to(&image.registry)).await,
+        let far = if connections.run.downloads.is_bundled(&found.digest) {
+            nodes
+        } else {
+            reach::far(connections, &nodes, &image, logins.to(&image.registry)).await
         };
         let real = &image.familiar();
         let needs_local_name = async |_: &_, api: &Api| {

@@ -38,7 +38,8 @@ pub(crate) struct Transfer {
 impl Transfer {
     /// For `skep serve`, which cannot list the images of a node. It has no line in the plan.
     fn unseen(name: String, need: Need) -> Self {
-        let (image, digest) = (Image::read(&name), need.digest);
+        let image = Image::read(&name);
+        let digest = need.digest;
         Self {
             shown: NewImage { image: name, nodes: Vec::new(), shared: false },
             delivery: Delivery { image, digest, origin: None, unlocated: None, login: None },
@@ -92,12 +93,14 @@ pub(crate) async fn plan(
         },
     );
     let (seen, registries) = tokio::join!(seen, registries(connections, manager));
-    let (planner, mut transfers) = (Planner { connections, seen, registries, logins }, Vec::new());
+    let planner = Planner { connections, seen, registries, logins };
+    let mut transfers = Vec::new();
     for (name, need) in needs {
         let silent = planner.nodes(&name, &need, None);
         if need.only_from_skep && !silent.is_empty() {
             let is_needed = silent.iter().any(|node| need.replacing.contains(node));
-            let (image, silent) = (Image::read(&name).short(), list(&silent));
+            let image = Image::read(&name).short();
+            let silent = list(&silent);
             let message =
                 format!("skep cannot give the image {image} to {silent}, whose images it cannot read");
             let help = "`skep status` shows why; then run this command again";
@@ -141,7 +144,8 @@ impl Planner<'_> {
 
     /// None if no node gets the image beforehand.
     async fn transfer(&self, name: String, need: Need) -> Option<Transfer> {
-        let (mode, image) = (self.connections.run.downloads.mode(), Image::read(&name));
+        let mode = self.connections.run.downloads.mode();
+        let image = Image::read(&name);
         let mut nodes = self.nodes(&name, &need, Some(false));
         let is_near = nodes.iter().filter_map(|node| self.seen(node)).all(|seen| seen.is_near);
         let far = match need.only_from_skep {
@@ -167,7 +171,8 @@ impl Planner<'_> {
         let is_due = |node: &NodeName| far.contains(node) || need.replacing.contains(node);
         nodes.retain(|node| for_all || is_due(node));
         let located = if shares && !nodes.is_empty() { self.locate(&image, &need).await } else { Ok(None) };
-        let (unlocated, origin) = (located.as_ref().err().cloned(), located.unwrap_or_default());
+        let unlocated = located.as_ref().err().cloned();
+        let origin = located.unwrap_or_default();
         let shared = origin.is_some() || must_share;
         nodes.retain(|node| shared || is_due(node));
         (!nodes.is_empty()).then(|| Transfer {

@@ -156,7 +156,8 @@ async fn files_of(
     swarm: &SwarmSnapshot,
     wanted: &Wanted<'_>,
 ) -> Result<(String, Imported), Failure> {
-    let (name, inventory) = (wanted.name, connections.run.inventory);
+    let name = wanted.name;
+    let inventory = connections.run.inventory;
     if outside(swarm, inventory).contains(name) && wanted.from.is_none() {
         if wanted.new_name.is_some() {
             let help = "import it under its name; `was` in the inventory renames it later";
@@ -187,7 +188,8 @@ async fn files_of(
         ([], None) => Err(Failure::usage(format!("no stack, Compose project or container `{name}` runs"))
             .help("`skep stack import` lists them")),
         ([first, ..], _) => {
-            let (nodes, node) = (Vec::from_iter(found.iter().map(|it| &it.engine.node)), &first.engine.node);
+            let nodes = Vec::from_iter(found.iter().map(|it| &it.engine.node));
+            let node = &first.engine.node;
             let help = format!(
                 "choose one: `skep stack import {0} --from {node} --as {1}`",
                 typed_word(name),
@@ -214,7 +216,9 @@ async fn of_containers(
     project: &Project<'_>,
     stack: &str,
 ) -> Result<(String, Imported), Failure> {
-    let (name, node, obstacles) = (project.name, &project.engine.node, project.obstacles());
+    let name = project.name;
+    let node = &project.engine.node;
+    let obstacles = project.obstacles();
     let refused = |message: String| Failure::new(exit::REFUSED, message);
     if let Some(owner) = containers::Replaced::read(connections.run.inventory, swarm).stack_of(project) {
         return Err(Failure::told(

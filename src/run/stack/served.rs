@@ -74,7 +74,10 @@ fn has_had(inventory: &Inventory, id: &str) -> bool {
 /// Shows that refusal in a run that has read its hosts.
 pub(crate) async fn refuse_old_checkout(flow: &mut Workflow<'_>) {
     let is_served = flow.fleet.hosts.values().any(serve::is_on) && !flow.run.choices.trust_inventory;
-    let Some(manager) = manager::of(&flow.run, &flow.fleet).filter(|_| is_served) else { return };
+    if !is_served {
+        return;
+    }
+    let Some(manager) = manager::of(&flow.run, &flow.fleet) else { return };
     if let Some(refusal) = behind(&flow.run, &manager).await {
         flow.show(&Plan::refused(vec![refusal]));
     }

@@ -77,7 +77,8 @@ pub(super) async fn around(
     change: &Allowed<StackChange>,
     deploy: impl Future<Output = Result<bool, Error>>,
 ) -> Result<bool, Failure> {
-    let (containers, stack) = (&change.switch.containers, &change.planned.shown.stack);
+    let containers = &change.switch.containers;
+    let stack = &change.planned.shown.stack;
     if containers.is_empty() {
         return Ok(deploy.await?);
     }
@@ -260,7 +261,8 @@ async fn on_each(
     work: impl AsyncFn(&Api, &OldContainer) -> Result<(), Error>,
 ) -> Result<(), Failure> {
     let one = async |api: Api, old: &OldContainer| {
-        let (service, begun) = (old.name.clone(), Instant::now());
+        let service = old.name.clone();
+        let begun = Instant::now();
         (connections.run.sink)(Event::ServiceStarted { service: service.clone() });
         let done = work(&api, old).await;
         (connections.run.sink)(match &done {

@@ -56,7 +56,8 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
 fn wanted(stack: &str, swarm: &SwarmSnapshot) -> Wanted {
     let mut wanted = Wanted::new();
     for service in of_stack(&swarm.services, stack) {
-        let (spec, nodes) = (service.spec(), &swarm.members);
+        let spec = service.spec();
+        let nodes = &swarm.members;
         let names = eligible(spec, nodes).into_iter().filter_map(Member::inventory_name);
         for name in names {
             wanted.entry(name.into()).or_default().extend(volumes(spec));

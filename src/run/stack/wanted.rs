@@ -105,7 +105,7 @@ impl Stacks {
     }
 
     fn manager(&self, connections: Connections<'_>) -> Option<Manager> {
-        manager::of(connections.run, connections.fleet).filter(|_| !self.is_empty())
+        if self.is_empty() { None } else { manager::of(connections.run, connections.fleet) }
     }
 }
 

@@ -89,7 +89,8 @@ async fn of_nodes(
     is_asked: impl Fn(&NodeName) -> bool,
     wanted: &Wanted<'_>,
 ) -> Catalog {
-    let (inventory, hosts) = (connections.run.inventory, &connections.fleet.hosts);
+    let inventory = connections.run.inventory;
+    let hosts = &connections.fleet.hosts;
     // `skep serve` may only read facts.
     let mut catalog = Catalog::of_view(
         &connections.view(),
@@ -133,8 +134,8 @@ async fn complete(connections: Connections<'_>, mut catalog: Catalog, wanted: &W
     {
         let Ok(measures) = measures else { continue };
         for (name, ..) in paths[&node].iter().filter(|(name, ..)| is_folder(name)) {
-            let (found, is_copied) =
-                (measures.get(&(node.clone(), name.clone())), is_followed(&catalog, name, wanted));
+            let found = measures.get(&(node.clone(), name.clone()));
+            let is_copied = is_followed(&catalog, name, wanted);
             let is_new = catalog
                 .states
                 .get(&node)

@@ -11,7 +11,7 @@ use skep_plan::cluster::volume_backups::after_restore;
 use skep_plan::cluster::volume_labels::{Place, all_places};
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
-use skep_stack::local_files::data_of;
+use skep_stack::local_files::uses;
 use skep_stack::pins;
 use skep_volumes::{listing, new_pins, renames, restored};
 
@@ -58,7 +58,8 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
 /// Names the stacks that run and are not in the inventory. With backups, returns the plan that pins their services, if
 /// there is something to do or to ask.
 pub(crate) async fn plan_for_others(connections: Connections<'_>) -> Option<Plan> {
-    let (inventory, common) = (connections.run.inventory, connections.run.common);
+    let inventory = connections.run.inventory;
+    let common = connections.run.common;
     if common.caller != Caller::User
         || !common.limit.is_empty()
         || (inventory.stacks.is_empty() && inventory.backup.is_none())
@@ -77,11 +78,13 @@ pub(crate) async fn plan_for_others(connections: Connections<'_>) -> Option<Plan
     let is_other = |spec: &&Spec| spec.labels().stack().is_some_and(|stack| others.contains(stack));
     let specs: Vec<_> = swarm.specs().filter(is_other).cloned().collect();
     let mut volumes = new_pins::wanted(&specs, &swarm, inventory);
-    let is_pinned = |volume: &String| {
-        specs.iter().any(|spec| data_of(spec).any(|own| own == *volume) && pins::of(spec).contains(volume))
-    };
+    let is_pinned =
+        |volume: &String| specs.iter().any(|spec| uses(spec, volume) && pins::of(spec).contains(volume));
     volumes.retain(|volume| inventory.backup.is_some() && !is_pinned(volume));
-    let via = connections.view().manager().filter(|_| !volumes.is_empty())?;
+    if volumes.is_empty() {
+        return None;
+    }
+    let via = connections.view().manager()?;
     let catalog = catalog::for_deployment(connections, &swarm, &Vec::from_iter(volumes.clone()), &[]).await;
     Some(new_pins::of_running(&volumes, &catalog, &via)).filter(|plan| *plan != Plan::default())
 }
@@ -89,8 +92,8 @@ pub(crate) async fn plan_for_others(connections: Connections<'_>) -> Option<Plan
 /// A node that has joined may lack the data that its services need.
 async fn name_waiting(connections: Connections<'_>) {
     let is_followed = |service: &Service| !pins::of(service.spec()).is_empty();
-    if let Some(manager) =
-        manager::of(connections.run, connections.fleet).filter(|_| !connections.fleet.joined.is_empty())
+    if !connections.fleet.joined.is_empty()
+        && let Some(manager) = manager::of(connections.run, connections.fleet)
         && manager.task_snapshot().await.is_ok_and(|swarm| swarm.services.iter().any(is_followed))
     {
         for finding in listing::missed(&catalog::read(connections, History::OfNodesThatAnswer).await) {

@@ -51,7 +51,8 @@ pub(crate) async fn restore(
         volumes: wanted.volumes.iter().map(|name| catalog.data_name(name)).collect(),
         ..wanted.clone()
     };
-    let (mut chosen, mut backups) = (Vec::new(), Backups::new(flow.connections(), &catalog, target));
+    let mut chosen = Vec::new();
+    let mut backups = Backups::new(flow.connections(), &catalog, target);
     let mut warnings = Vec::new();
     let is_plain = selection.target.is_none() && selection.moment.is_none() && wanted.of.is_none();
     for route in restore::routes(&catalog, wanted) {
@@ -82,7 +83,8 @@ pub(crate) async fn restore(
     if wanted.volumes.is_empty() {
         plan.problems.extend(unread(&flow.run, &catalog, wanted));
     }
-    let (is_idle, has_problems) = (plan == Plan::default(), !plan.problems.is_empty());
+    let is_idle = plan == Plan::default();
+    let has_problems = !plan.problems.is_empty();
     if execute::propose(&mut flow, DO_THIS, |_| plan).await.is_some() {
         for part in &parts {
             if !flow.run.stop.is_asked() {
@@ -116,7 +118,8 @@ pub(crate) async fn files(
     backup: &Listed,
     path: &str,
 ) -> Result<Vec<serde_json::Value>, Finding> {
-    let (whole, time) = (format!("{}{path}", backup.top), backup.shown_time());
+    let whole = format!("{}{path}", backup.top);
+    let time = backup.shown_time();
     let listed = match catalog::reader(connections).zip(backup.repository.as_ref()) {
         Some((reader, repository)) => listed_files(reader, repository, &backup.id, &whole).await,
         None => Ok(Vec::new()),

@@ -80,7 +80,9 @@ impl Monitor {
             Some(manager) => ask(manager, is_served, limit).await,
             None => (None, None),
         };
-        let (at, health, none) = (Timestamp::now(), Health::of(&view), Ledger::default());
+        let at = Timestamp::now();
+        let health = Health::of(&view);
+        let none = Ledger::default();
         self.meter.read(view.hosts, at);
         if let (Some(Ok(observed)), Some(sessions)) = (&running, sessions) {
             self.measure_copies(&view, observed, sessions).await;
@@ -126,7 +128,8 @@ impl Monitor {
         if self.measured.is_none_or(|then| then.elapsed() > Duration::from_secs(600)) {
             (self.meter.measures, self.measured) = (Default::default(), Some(Instant::now()));
         }
-        let (doubled, known) = (skep_watch::doubled(view, observed), &self.meter.measures);
+        let doubled = skep_watch::doubled(view, observed);
+        let known = &self.meter.measures;
         let one = async |(node, session): (&NodeName, &HostSession)| {
             let own =
                 doubled.iter().filter(|(_, nodes)| nodes.contains(node)).map(|(volume, _)| volume.clone());
@@ -176,7 +179,8 @@ impl Monitor {
             }
             (None, None) => {}
         }
-        let (known, nothing) = (self.known.as_ref(), SwarmSnapshot::default());
+        let known = self.known.as_ref();
+        let nothing = SwarmSnapshot::default();
         let observed = known.map_or(&nothing, |known| &known.observed);
         let mut deployments = skep_watch::deployments(observed);
         for deployment in
@@ -208,7 +212,8 @@ impl Monitor {
         let members =
             health.nodes.iter().map(|node| node.name.clone().unwrap_or(node.hostname.as_str().into()));
         let details = |name: NodeName| {
-            let (history, certificate) = (self.meter.history(&name), judged.certificates.get(&name).copied());
+            let history = self.meter.history(&name);
+            let certificate = judged.certificates.get(&name).copied();
             let tasks = tasks.remove(&name).unwrap_or_default();
             (name, NodeDetails { tasks, history, certificate })
         };

@@ -43,7 +43,8 @@ pub(super) async fn plan(
     observed: &SwarmSnapshot,
 ) -> Result<StackPlan, Failure> {
     let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::StackDiff)?;
-    let (flow, options) = (workflow(reconciler, run).await, Options { prune: true, ..Options::default() });
+    let flow = workflow(reconciler, run).await;
+    let options = Options { prune: true, ..Options::default() };
     let prepared = Prepared::make(
         flow.connections(),
         &reconciler.manager,
@@ -66,12 +67,15 @@ pub(super) async fn records(
     commit: &str,
     waiting: &[String],
 ) -> Result<BTreeMap<String, BTreeMap<String, ServiceRecord>>, Failure> {
-    let (ledger, observed) = (reconciler.ledger().await?, reconciler.manager.snapshot().await?);
-    let (mut all, mut sums) = (BTreeMap::new(), BTreeMap::new());
+    let ledger = reconciler.ledger().await?;
+    let observed = reconciler.manager.snapshot().await?;
+    let mut all = BTreeMap::new();
+    let mut sums = BTreeMap::new();
     for read in &files.stacks {
-        let (stack, plan) = (&read.1.name, plan(reconciler, files, read, &observed).await?);
-        let (mut deployed, wanted) =
-            (ledger.sources.get(stack).cloned().unwrap_or_default(), sources::of(key, read));
+        let stack = &read.1.name;
+        let plan = plan(reconciler, files, read, &observed).await?;
+        let mut deployed = ledger.sources.get(stack).cloned().unwrap_or_default();
+        let wanted = sources::of(key, read);
         deployed.retain(|own, _| {
             wanted.contains_key(own) || observed.service(&format!("{stack}_{own}")).is_some()
         });

@@ -12,12 +12,12 @@ use skep_docker::{Member, Spec};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::{Finding, NODE_LABEL};
 use skep_plan::plan::task_effect::Absence;
-use skep_stack::local_files::data_of;
+use skep_stack::local_files::used_on;
 use skep_stack::pins::{self, Pin};
 use skep_stack::placement::eligible;
 use skep_stack::plan::advice;
 
-use crate::forecast::{Cause, Disruption, Forecast, Nodes, names};
+use crate::forecast::{Cause, Disruption, Forecast, names};
 use crate::{GateInput, Verdict};
 
 const ANYWHERE: &str =
@@ -149,13 +149,10 @@ impl<'a> Risk<'a> {
 
     /// Whether another node has the label of a volume, or a service that needs its own copy. A second label would let this
     /// service go there, or draw the other one here.
-    fn is_in_use_elsewhere(&self, volume: &String) -> bool {
+    fn is_in_use_elsewhere(&self, volume: &str) -> bool {
         let swarm = self.task.input.swarm;
-        let needs_it = |spec: &Spec| pins::needs_its_files(spec) && data_of(spec).any(|own| own == *volume);
-        let users = swarm.services.iter().filter(|service| needs_it(service.spec()));
-        let in_use: Nodes = names(
-            users.flat_map(|service| swarm.runs_on(service)).chain(pins::labelled(&swarm.members, volume)),
-        );
+        let in_use = &names(used_on(volume, swarm, pins::needs_its_files))
+            | &names(pins::labelled(&swarm.members, volume));
         // The plan may rename the home, so its name is taken from the swarm as it is now.
         let own = names(swarm.service(&self.task.one.service).into_iter().flat_map(|it| swarm.runs_on(it)));
         !in_use.is_subset(&own)

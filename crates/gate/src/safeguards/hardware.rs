@@ -7,7 +7,7 @@ use skep_agent::backup::folders::is_folder;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::hardware::of_disk;
-use skep_stack::local_files::data_of;
+use skep_stack::local_files::used_on;
 use skep_stack::pins;
 use skep_stack::plan::advice;
 
@@ -76,7 +76,6 @@ pub(super) fn add_a_disk(node: &NodeName, at: &Path) -> String {
 
 /// Whether the node has the label of a folder, or runs a service with it.
 fn is_there_already(GateInput { swarm, .. }: &GateInput<'_>, node: &NodeName, folder: &str) -> bool {
-    let users = swarm.services.iter().filter(|service| data_of(service.spec()).any(|own| own == folder));
-    let running = users.flat_map(|service| swarm.runs_on(service));
-    names(running.chain(pins::labelled(&swarm.members, folder))).contains(node)
+    names(used_on(folder, swarm, |_| true)).contains(node)
+        || names(pins::labelled(&swarm.members, folder)).contains(node)
 }

@@ -65,6 +65,11 @@ pub fn data_of(spec: &Spec) -> impl Iterator<Item = String> {
     local_volumes(spec).map(str::to_owned).chain(folders)
 }
 
+/// Whether a volume or folder is one of them.
+pub fn uses(spec: &Spec, volume: &str) -> bool {
+    data_of(spec).any(|own| own == volume)
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::Value;

@@ -119,7 +119,8 @@ impl Ledger {
     /// Whether a service has changed since it was compared, or has failed and runs by now, as after its node is back.
     pub fn may_be_outdated(&self, swarm: &SwarmSnapshot) -> bool {
         let has_recovered = |service: &Service| {
-            let (label, updated) = (service.spec().labels().get(COMMIT), service.updated());
+            let label = service.spec().labels().get(COMMIT);
+            let updated = service.updated();
             self.commit.as_ref().is_some_and(|commit| label == Some(&commit.id) || updated > commit.at)
                 && Assessment::of(service, swarm).health.is_well()
         };

@@ -143,7 +143,7 @@ fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Fin
             nodes =
                 wanted.of.iter().find(|of| nodes.contains(of)).map_or(nodes.clone(), |of| vec![of.clone()]);
             let described = warning(volume, &nodes, &catalog.swarm, &catalog.measures, catalog.now);
-            match described.filter(|_| is_unique(volume, catalog.specs())) {
+            match described.filter(|_| is_unique(volume, catalog.swarm.specs())) {
                 Some(two) => {
                     return Err(Finding::new(
                         &[],

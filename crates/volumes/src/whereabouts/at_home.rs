@@ -197,7 +197,7 @@ impl<'c> Home<'c> {
     /// Whether the backups show that the volume has had files on any node: by its own backup, or by a dump of it.
     fn volume_has_had_files(&self) -> bool {
         let Self { catalog, volume, .. } = *self;
-        let dumps = catalog.dumps_of(volume, catalog.specs());
+        let dumps = catalog.dumps_of(volume, catalog.swarm.specs());
         if dumps.iter().any(|dump| catalog.newest_backup(dump).is_some()) {
             return true;
         }

@@ -18,7 +18,8 @@ use crate::{Problem, ProblemKind, Subject};
 pub fn doubled(view: &ClusterView<'_>, observed: &SwarmSnapshot) -> BTreeMap<String, Vec<NodeName>> {
     let specs = || observed.specs();
     let names = specs().flat_map(own_data);
-    let (caches, names) = (new_pins::caches(specs(), view.inventory), BTreeSet::from_iter(names));
+    let caches = new_pins::caches(specs(), view.inventory);
+    let names = BTreeSet::from_iter(names);
     let holders = |volume: &str| {
         let usage = view.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.usage.as_ref()?)));
         Vec::from_iter(
@@ -37,7 +38,8 @@ pub fn doubled(view: &ClusterView<'_>, observed: &SwarmSnapshot) -> BTreeMap<Str
 
 /// Adds these problems, and gives those of waiting services their cause.
 pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: &SwarmSnapshot) {
-    let (view, now) = (input.view, input.at.as_second().unsigned_abs());
+    let view = input.view;
+    let now = input.at.as_second().unsigned_abs();
     let catalog = LazyCell::new(|| Catalog { swarm: observed.clone(), ..Catalog::of_view(view, 0, now) });
     for problem in
         problems.iter_mut().filter(|it| matches!(it.kind, ProblemKind::NoTask | ProblemKind::Crashes))

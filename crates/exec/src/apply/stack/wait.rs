@@ -60,7 +60,8 @@ impl<'a> Watch<'a> {
 
     /// Watches a service, as the engine has it now.
     pub(super) fn follow(&mut self, service: Service, sent: Sent) -> &mut ServiceWatcher {
-        let (watcher, at) = (ServiceWatcher::new(service.spec().clone(), sent), self.followed.len());
+        let watcher = ServiceWatcher::new(service.spec().clone(), sent);
+        let at = self.followed.len();
         self.followed.push(Followed { service, watcher, begun: Instant::now(), reported: None });
         &mut self.followed[at].watcher
     }
@@ -138,7 +139,8 @@ impl<'a> Watch<'a> {
             }
             State::Resumable => self.resume(service).await,
             State::Underway(health) => {
-                let (done, total) = (health.running as u64, health.wanted as u64);
+                let done = health.running as u64;
+                let total = health.wanted as u64;
                 let progress = Progress { text: health.reason.clone(), done, total };
                 if one.reported.replace(progress.clone()).as_ref() != Some(&progress) {
                     (self.waiting.sink)(Event::ServiceProgress { service: health.service, progress });
@@ -152,9 +154,10 @@ impl<'a> Watch<'a> {
     fn keep(&mut self, one: Followed, state: &str) {
         let grace = one.service.spec().template().stop_grace_period();
         let limit = self.waiting.limit.saturating_add(grace.unwrap_or_default());
-        match one.begun.elapsed() > limit {
-            true => self.fail(one.service.name(), format!("after {limit:?}, {state}")),
-            false => self.followed.push(one),
+        if one.begun.elapsed() > limit {
+            self.fail(one.service.name(), format!("after {limit:?}, {state}"))
+        } else {
+            self.followed.push(one)
         }
     }
 
