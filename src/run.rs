@@ -30,6 +30,7 @@ pub(crate) mod manager;
 pub(crate) mod managers;
 pub(crate) mod members;
 pub(crate) mod options;
+mod outcome;
 mod outdated;
 pub(crate) mod plugins;
 pub(crate) mod power;

@@ -116,6 +116,7 @@ impl Facts {
             let engine_setup = engine::Setup::read(host);
             let surroundings = Surroundings {
                 floating: floating::Floating::take(&mut network, host),
+                other_sources: network::other_sources(&network),
                 hardware: hardware::Hardware::read(host),
                 firewall_is_off: crate::resource::own_unit::is_off("skep-firewall", host),
                 ..audit.map_or_else(|| Surroundings::read(host), |_| Surroundings::default())

@@ -11,6 +11,7 @@ pub mod lock;
 pub mod look;
 pub mod old_images;
 mod outcome;
+pub mod overlay;
 pub mod pull;
 mod reach;
 pub mod serve;
@@ -52,6 +53,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         ["hand-over", verb, address] => {
             address.parse().map_err(io::Error::other).and_then(|it| hand_over::run(verb, it))
         }
+        [overlay::COMMAND, ref addresses @ ..] => overlay::run(addresses),
         ["ask", ref words @ ..] => ask::run(words),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => match limited(&words) {

@@ -97,7 +97,7 @@ fn check(common: &Common) -> Result<u8, Failure> {
         printer.result(&answer.to_string());
     } else if let Some(good) = &good {
         printer.note(&found.render(printer.stderr().colour));
-        stack::read_wanted(common, good)?;
+        stack::read_wanted(common, good)?.check_for_serve(good)?;
         if !absent.is_empty() {
             let paths: Vec<_> = absent.iter().map(|path| path.display().to_string()).collect();
             printer.note(&format!("not checked, because this computer lacks them: {}", paths.join(", ")));

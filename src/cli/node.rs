@@ -73,6 +73,11 @@ pub(super) enum NodeCommand {
     Drain(NodeArgs),
     /// Let drained nodes run tasks again
     Activate(NodeArgs),
+    /// Reboot nodes one after another: each is drained first, and is back with its tasks before the next one
+    #[command(
+        after_help = "Examples:\n  skep node reboot n2\n  skep node reboot n1 n2 n3   the leader comes last"
+    )]
+    Reboot(NodeArgs),
 }
 
 #[derive(Debug, Args)]
@@ -89,9 +94,12 @@ impl NodeCommand {
             Ls | Hardware => Scope::ReadOnly,
             Add { .. } => Scope::AllNodes,
             Replace { node, .. } => Scope::Named(vec![node.clone()]),
-            Rm { nodes: named, .. } | Promote(named) | Demote(named) | Drain(named) | Activate(named) => {
-                Scope::Named(named.nodes.clone())
-            }
+            Rm { nodes: named, .. }
+            | Promote(named)
+            | Demote(named)
+            | Drain(named)
+            | Activate(named)
+            | Reboot(named) => Scope::Named(named.nodes.clone()),
         }
     }
 }
@@ -117,6 +125,7 @@ pub(super) async fn run(common: &Common, command: NodeCommand) -> Result<u8, Fai
         }
         NodeCommand::Promote(NodeArgs { nodes }) => change_roles(common, nodes, Role::Manager).await,
         NodeCommand::Demote(NodeArgs { nodes }) => change_roles(common, nodes, Role::Worker).await,
+        NodeCommand::Reboot(NodeArgs { nodes }) => members::reboot(common, &nodes).await,
         NodeCommand::Drain(NodeArgs { nodes }) => members::set_availability(common, &nodes, "drain").await,
         NodeCommand::Activate(NodeArgs { nodes }) => {
             members::set_availability(common, &nodes, "active").await

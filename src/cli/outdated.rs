@@ -22,7 +22,11 @@ pub(super) async fn run(common: &Common, arguments: &Outdated) -> Result<u8, Fai
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Outdated)?;
     let (session, manager, observed) = manager::connect(&run).await?;
-    let found = outdated::find(&manager, Some(&session), &observed).await;
+    let mut found = outdated::find(&manager, Some(&session), &observed).await;
+    for (service, image) in std::mem::take(&mut found.pushed) {
+        found.images.insert(service, image.name.clone());
+        found.digests.insert(image.name, image.digest);
+    }
     session.finish().await;
     let (printer, mut table) = (common.printer(), Table::new(&["service", "image", "newest"]));
     for (service, image) in &found.images {

@@ -29,12 +29,25 @@ pub(crate) struct End<'a> {
 impl Run<'_> {
     /// Ends the run with a summary, and returns the exit code.
     pub(crate) fn finish(&self, end: &End<'_>) -> u8 {
+        self.finish_with(end, Vec::new())
+    }
+
+    /// The same for a run whose plans have made promises. `differences` are those that it has not kept.
+    pub(crate) fn finish_with(&self, end: &End<'_>, differences: Vec<Finding>) -> u8 {
         let controller = NodeName::from(CONTROLLER);
         let names = self.inventory.nodes.iter().map(|node| &node.name);
         let names = names.chain(end.accounts.contains_key(&controller).then_some(&controller));
         let nodes: Vec<_> = names.map(|name| self.node_summary(name, end)).collect();
-        let exit_code = end.code.unwrap_or_else(|| exit_code(&nodes, end));
+        let mut exit_code = end.code.unwrap_or_else(|| exit_code(&nodes, end));
         let mut next = next_steps(&self.again(), &self.repeated_arguments(), exit_code, &nodes);
+        if !differences.is_empty() {
+            (self.sink)(Event::Verified { findings: differences });
+            // All steps are done, so the same command would change nothing. Each difference names its own next step.
+            if exit_code == exit::OK {
+                exit_code = exit::FAILED;
+                next.clear();
+            }
+        }
         let is_off = || self.words.iter().any(|word| end.unreachable.contains_key(&word.as_str().into()));
         // A swarm moves no task to a node that has become available.
         if self.command.makes_room() && exit_code == exit::OK && !end.accounts.is_empty() && !is_off() {

@@ -6,7 +6,7 @@ use skep_docker::SwarmSnapshot;
 use skep_event::Command;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_exec::apply::stack::{Manager, Waiting};
-use skep_exec::apply::{self, ExecuteOptions};
+use skep_exec::apply::{self, ExecuteOptions, Executed};
 use skep_gate::{Allowed, Decision, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, membership};
@@ -18,7 +18,7 @@ use crate::run::image::{ensure, pull};
 use crate::run::options::Common;
 use crate::run::volume::ages;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{exit, gate};
+use crate::run::{exit, gate, manager, restoring};
 
 /// Runs a command that has one plan and nothing else.
 pub(crate) async fn one_plan(
@@ -104,6 +104,7 @@ pub(crate) async fn steps(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool
             return false;
         }
     };
+    let running = Box::pin(running_before(connections, plan)).await;
     let view = connections.view();
     let options = ExecuteOptions {
         sessions: &fleet.sessions,
@@ -123,11 +124,21 @@ pub(crate) async fn steps(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool
             let _ = answer.send(Box::pin(ensure::refill(connections, manager, swarm, &node)).await);
         }
     };
-    let (accounts, ()) = tokio::join!(Box::pin(apply::execute_allowed(plan, options, ask)), refill);
+    let execute = Box::pin(apply::execute_allowed(plan, running.as_ref(), options, ask));
+    let (Executed { accounts, differences }, ()) = tokio::join!(execute, refill);
+    flow.differences.extend(differences);
     let went_well = !apply::any_failed(&accounts);
     apply::add(&mut flow.accounts, accounts);
     Box::pin(ages::print_restored(flow.connections(), plan)).await;
     went_well
+}
+
+/// What runs before a plan. None if it has no steps, or no manager answers. A restored swarm lists the tasks of its backup.
+async fn running_before(connections: Connections<'_>, plan: &Plan) -> Option<SwarmSnapshot> {
+    if plan.is_empty() || restoring::is_due(connections) {
+        return None;
+    }
+    manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok()
 }
 
 /// Brings the images and makes the pins. Returns the swarm before the first step, if that matters.

@@ -6,17 +6,13 @@ use futures_util::future::join_all;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::Plan;
-use skep_plan::plan::swarm::SwarmAction;
 
 use crate::run::probes;
 use crate::run::{Fleet, Run};
 
 /// The nodes that join the swarm in a plan.
 pub(crate) fn newcomers(plan: &Plan) -> impl Iterator<Item = NodeName> {
-    let joins = |action: &SwarmAction| {
-        action.joins() || matches!(action, SwarmAction::Init { .. } | SwarmAction::Rejoin { .. })
-    };
-    plan.swarm_actions().filter(move |(_, action)| joins(action)).map(|(node, _)| node.clone())
+    plan.swarm_actions().filter(|(_, action)| action.makes_a_member()).map(|(node, _)| node.clone())
 }
 
 /// What stops containers on new members and on other members from reaching each other. Does nothing if no node has

@@ -1,9 +1,10 @@
-//! `skep node drain` and `activate`, `skep swarm leave`, and a check of `skep node replace`.
+//! `skep node drain`, `activate` and `reboot`, `skep swarm leave`, and a check of `skep node replace`.
 
 use std::time::Duration;
 
 use skep_event::Command;
 use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::plan::node_reboot;
 use skep_plan::plan::swarm::removal::{LabelsAfter, availability, with_labels};
 
 use crate::run::execute::one_plan;
@@ -42,6 +43,12 @@ pub(crate) async fn leave(common: &Common, nodes: &[NodeName]) -> Result<u8, Fai
         with_labels(view, nodes, LabelsAfter::Kept)
     })
     .await
+}
+
+/// Reboots nodes, one after another.
+pub(crate) async fn reboot(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
+    one_plan(common, &load(common)?, Command::NodeReboot, nodes, |view| node_reboot::reboot(view, nodes))
+        .await
 }
 
 /// Moves the tasks of nodes to others, or lets nodes run tasks again.

@@ -34,6 +34,9 @@ const LATE: Duration = Duration::from_secs(20);
 pub(crate) async fn shut_down(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::Shutdown, &[]).await?;
+    if flow.fleet.hosts.is_empty() {
+        return Ok(flow.end_for_all().await);
+    }
     let is_done = execute::if_agreed(&mut flow, "Switch them off?", shutdown::shutdown).await;
     let code = flow.end().await;
     if is_done {

@@ -118,7 +118,9 @@ pub(super) async fn verify(
         passing.extend(quorum::left_even(flow.view().membership().managers()));
     }
     // The plan has already shown what cannot be done, and the summary will show which nodes failed.
-    if (!any_failed(&flow.accounts) && lasting.is_empty() && aside.is_empty()) || !passing.is_empty() {
+    let is_fine =
+        !any_failed(&flow.accounts) && lasting.is_empty() && aside.is_empty() && flow.differences.is_empty();
+    if is_fine || !passing.is_empty() {
         (flow.run.sink)(Event::Verified { findings: passing.clone() });
     }
     let is_whole = lasting.is_empty() && passing.is_empty();

@@ -38,6 +38,10 @@ pub(crate) async fn bring_up(
     edit: Option<&InventoryChange<'_>>,
 ) -> Result<u8, Failure> {
     let stacks = stack::read_wanted(common, inventory)?;
+    // A restore of the swarm must not wait for that.
+    if !choices.hosts_only {
+        stacks.check_for_serve(inventory)?;
+    }
     let choices = stacks.inform(choices);
     let command = edit.map_or(Command::Up, |edit| edit.command.clone());
     if let Some(code) = managers::refuse(common, inventory, &choices, command.clone(), true)? {

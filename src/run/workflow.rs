@@ -7,7 +7,7 @@ use skep_event::{Command, Event, Summary};
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{self, Accounts};
 
-use skep_gate::{Allowed, Decision, StackChange};
+use skep_gate::{Allowed, Decision, Difference, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, Finding};
 use skep_plan::plan::Plan;
@@ -18,7 +18,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::manager;
 use crate::run::options::Common;
-use crate::run::{Fleet, Run, ask, exit};
+use crate::run::{Fleet, Run, ask, exit, outcome};
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";
@@ -30,6 +30,8 @@ pub(crate) struct Workflow<'a> {
     pub(crate) accounts: Accounts,
     /// What is not as planned after the changes.
     pub(crate) findings: Vec<Finding>,
+    /// What was not as its plan had promised. A later plan may end that.
+    pub(crate) differences: Vec<Difference>,
     /// The exit code. None while it follows from the steps and the findings.
     pub(crate) code: Option<u8>,
     pub(crate) access: Access,
@@ -50,6 +52,7 @@ impl<'a> Workflow<'a> {
             fleet: Fleet::default(),
             accounts: Accounts::new(),
             findings: Vec::new(),
+            differences: Vec::new(),
             code: None,
             access: Access::default(),
         }
@@ -169,8 +172,12 @@ impl<'a> Workflow<'a> {
 
     /// Sends the summary, and returns the exit code.
     pub(crate) fn finish(&self) -> u8 {
-        let Self { run, fleet, accounts, findings, code, .. } = self;
-        run.finish(&End { unreachable: &fleet.unreachable, accounts, findings, code: *code })
+        self.run.finish(&self.result())
+    }
+
+    fn result(&self) -> End<'_> {
+        let Self { fleet, accounts, findings, code, .. } = self;
+        End { unreachable: &fleet.unreachable, accounts, findings, code: *code }
     }
 
     /// Ends the run, and returns the exit code. It does not matter if other nodes are off.
@@ -180,8 +187,10 @@ impl<'a> Workflow<'a> {
     }
 
     /// Ends a run that is about all nodes. If some were not reached, the exit code says so.
-    pub(crate) async fn end_for_all(self) -> u8 {
-        let code = self.finish();
+    pub(crate) async fn end_for_all(mut self) -> u8 {
+        let differences = std::mem::take(&mut self.differences);
+        let differences = Box::pin(outcome::remaining(self.connections(), differences)).await;
+        let code = self.run.finish_with(&self.result(), differences);
         self.connections().leave().await;
         code
     }

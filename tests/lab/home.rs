@@ -62,8 +62,11 @@ fn works(release: &str) {
 /// One node reboots afterwards. The other one would lose its disk, so only its units restart.
 fn upgraded() {
     let home = Home::set_up(OLDER);
-    let upgrade =
-        "set -e; sed -i s/bookworm/trixie/g $(grep -rl bookworm /etc/apt/sources.list*); apt-get update -q
+    for node in MEMBERS {
+        home.bench.on(node, "sed -i s/bookworm/trixie/g $(grep -rl bookworm /etc/apt/sources.list*)");
+    }
+    home.skep("upgrade").exits(6).says("name a new release of its system").says("apt-get dist-upgrade");
+    let upgrade = "set -e; apt-get update -q
         DEBIAN_FRONTEND=noninteractive apt-get dist-upgrade -qy -o Dpkg::Options::=--force-confold";
     home.in_db("echo before >/rows/old");
     for node in MEMBERS {

@@ -21,6 +21,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("node demote", "n1"),
     ("node drain", "n1"),
     ("node activate", "n1"),
+    ("node reboot", "n1"),
     ("swarm rotate-tokens", ""),
     ("swarm rotate-ca", ""),
     ("swarm lock", ""),

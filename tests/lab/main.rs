@@ -20,6 +20,7 @@ mod data;
 mod deploys;
 mod downloads;
 mod edge;
+mod effect;
 mod engine;
 mod faults;
 mod first_hour;
@@ -88,6 +89,7 @@ fn main() -> ExitCode {
         power::trials(),
         hardware::trials(),
         gate::trials(),
+        effect::trials(),
         only_own::trials(),
         systems::trials(),
         watch::trials(),

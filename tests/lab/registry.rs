@@ -33,7 +33,13 @@ pub(crate) fn configure(bench: &Bench, node: &str, rest: &str) {
 
 /// A `config.json` with the login to the registry with this name.
 pub(crate) fn login(registry: &str) -> String {
-    serde_json::json!({"auths": {registry: {"auth": STANDARD.encode("pi:open barley")}}}).to_string()
+    login_of("pi", registry)
+}
+
+/// The same for another user with that password.
+pub(crate) fn login_of(user: &str, registry: &str) -> String {
+    serde_json::json!({"auths": {registry: {"auth": STANDARD.encode(format!("{user}:open barley"))}}})
+        .to_string()
 }
 
 /// Publishes `NAME/TAG` for the architecture of lab nodes.

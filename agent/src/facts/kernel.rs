@@ -55,7 +55,7 @@ impl Kernel {
         let (cgroup, controllers) = cgroups::controllers(host);
         // Only the plan of a stack asks for ESP.
         let names: BTreeSet<&str> =
-            PLANNED.into_iter().chain(["INET_ESP"]).chain(more.iter().map(String::as_str)).collect();
+            PLANNED.into_iter().chain(["INET_ESP", "CIFS"]).chain(more.iter().map(String::as_str)).collect();
         let modules = Modules::read(host, &release, &names, &controllers);
         Self {
             cgroup,

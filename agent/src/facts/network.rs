@@ -1,6 +1,7 @@
 //! Addresses of the host.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::sys::socket::SockaddrStorage;
@@ -27,6 +28,35 @@ impl Interface {
 /// The interfaces that have an address, in the kernel's order. Empty if the kernel does not list them.
 pub fn read() -> Vec<Interface> {
     collect(getifaddrs().into_iter().flatten().filter_map(entry))
+}
+
+/// The addresses that share their IPv4 network with another one, which the kernel prefers as the source of packets.
+pub(super) fn other_sources(interfaces: &[Interface]) -> BTreeMap<IpAddr, IpAddr> {
+    let all = interfaces.iter().flat_map(|interface| &interface.addresses);
+    let own: Vec<(Ipv4Addr, u8)> = all
+        .filter_map(
+            |(address, prefix)| if let IpAddr::V4(v4) = address { Some((*v4, *prefix)) } else { None },
+        )
+        .collect();
+    let other_source = |&(address, prefix): &(Ipv4Addr, u8)| {
+        let mask = !u32::MAX.checked_shr(prefix.into())?;
+        let network = address.to_bits() & mask;
+        let is_own = |bits: &u32| own.iter().any(|(other, _)| other.to_bits() == *bits);
+        if own.iter().filter(|(other, _)| other.to_bits() & mask == network).count() < 2 {
+            return None;
+        }
+        let neighbour = (network + 1..network | !mask).find(|bits| !is_own(bits))?;
+        let source = source_for(Ipv4Addr::from_bits(neighbour))?;
+        (source != address).then_some((address.into(), source))
+    };
+    own.iter().filter_map(other_source).collect()
+}
+
+/// Asks the kernel for its route. No packet is sent.
+fn source_for(target: Ipv4Addr) -> Option<IpAddr> {
+    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
+    socket.connect((target, 9)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
 }
 
 /// One entry of getifaddrs(3). Each entry has one address of one interface.

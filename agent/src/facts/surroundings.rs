@@ -1,5 +1,6 @@
 //! The networks and name servers that a host reaches. Container networks must not overlap them.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,10 @@ pub struct Surroundings {
     /// Whether it has skep's firewall, and that does not run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub firewall_is_off: bool,
+    /// Its addresses from which it does not send into their own network, each with the one that it takes instead. An audit
+    /// has them here too.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_sources: BTreeMap<IpAddr, IpAddr>,
 }
 
 impl Surroundings {

@@ -1,6 +1,7 @@
 //! What a host and its containers use. These are small files of the kernel; `docker stats` would cost a hundred times more.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,9 @@ pub struct Usage {
     /// The names of the containers that run and are not tasks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub standalone: Vec<String>,
+    /// Whether packages have asked for a reboot, or a kernel was installed since the boot.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_reboot: bool,
 }
 
 impl Usage {
@@ -56,8 +60,23 @@ impl Usage {
             run: None,
             volumes: volumes(host, engine),
             standalone: standalone(host, engine),
+            needs_reboot: asks_for_reboot(host) || has_new_kernel(host, &stat),
         }
     }
+}
+
+/// Packages of Debian and Ubuntu write the first file, and those of Armbian the second.
+fn asks_for_reboot(host: &Host) -> bool {
+    ["/run/reboot-required", "/run/.reboot_required"].iter().any(|file| host.path(file).exists())
+}
+
+/// dpkg keeps the time of a file's content, so only the time of its inode shows when it was installed.
+fn has_new_kernel(host: &Host, stat: &str) -> bool {
+    let Some(boot) = field(stat, "btime ") else { return false };
+    let installed_at =
+        |name: &String| Some(host.path("/boot").join(name).metadata().ok()?.ctime().unsigned_abs());
+    let names = names_in(host, "/boot");
+    names.iter().filter(|name| name.starts_with("vmlinuz-")).filter_map(installed_at).any(|time| time > boot)
 }
 
 /// The number after `key`, in the first line that begins with it.

@@ -54,6 +54,17 @@ pub(crate) fn started_at(host: &Host, pid: u32) -> Option<i64> {
     started(&text(host, &format!("/proc/{pid}/stat")), &text(host, "/proc/stat"))
 }
 
+/// Whether the engine runs a program that a package has replaced since its start.
+pub(crate) fn engine_is_outdated(host: &Host) -> bool {
+    pid(host).is_some_and(|pid| runs_deleted_program(host, pid))
+}
+
+/// Whether the file that a process was started from is gone, or has been replaced.
+pub(crate) fn runs_deleted_program(host: &Host, pid: u32) -> bool {
+    fs::read_link(host.path(format!("/proc/{pid}/exe")))
+        .is_ok_and(|program| program.to_string_lossy().ends_with(" (deleted)"))
+}
+
 /// The command line of the running engine, as words. None if no engine is running.
 pub(crate) fn engine_command_line(host: &Host) -> Option<Vec<String>> {
     let line = text(host, &format!("/proc/{}/cmdline", pid(host)?));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Effect;
 use crate::host::dpkg::Status;
-use crate::host::{Fault, Host, systemd};
+use crate::host::{Fault, Host, processes, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 mod apt;
@@ -25,6 +25,9 @@ pub use needs::Need;
 pub use own::follow_apt_log;
 
 pub(super) use apt::Apt;
+
+/// The program and the unit that run the containers of an engine.
+const RUNTIME: &str = "containerd";
 
 /// Packages that a host should have.
 #[derive(Debug)]
@@ -208,7 +211,7 @@ impl Kind for Packages {
         own::note(change, &receipt, host)?;
         hold_again(&before, &after, host)?;
         if let Some(unit) = &change.service {
-            run_again(unit, host, progress)?;
+            run_again(unit, host, progress).map_err(|fault| with_way_back(fault, &receipt))?;
         }
         Ok(receipt)
     }
@@ -286,14 +289,36 @@ fn hold_again(before: &Status, after: &Status, host: &Host) -> Result<(), Fault>
     host.command("apt-mark").args(["hold", "--"]).args(&lost).run()?.expect_success("apt-mark hold").map(drop)
 }
 
-/// Starts the unit if it does not run. Usually the package's own scripts have started it, but something may have
-/// stopped them from doing so.
+/// Makes the engine run its installed programs. Debian's package does not restart it, and something may have kept the
+/// scripts of another package from starting it.
 fn run_again(unit: &str, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<(), Fault> {
-    if systemd::property(host, unit, "ActiveState")? == "active" {
-        return Ok(());
+    let mut turn = |verb: &str, unit: &str| {
+        progress(Progress::text(format!("{verb}ing {unit}")));
+        systemd::turn(host, verb, unit)
+    };
+    if processes::search(host, RUNTIME).into_iter().any(|pid| processes::runs_deleted_program(host, pid)) {
+        turn("restart", RUNTIME)?;
     }
-    progress(Progress::text(format!("starting {unit}")));
-    systemd::turn(host, "start", unit)
+    if systemd::property(host, unit, "ActiveState")? != "active" {
+        return turn("start", unit);
+    }
+    if processes::engine_is_outdated(host) {
+        return turn("restart", unit);
+    }
+    Ok(())
+}
+
+/// A step that fails has no receipt, so no undo can bring the old versions back.
+fn with_way_back(fault: Fault, receipt: &Receipt) -> Fault {
+    if receipt.replaced.is_empty() {
+        return fault;
+    }
+    let old: Vec<_> = receipt.replaced.iter().map(|(name, version)| format!("{name}={version}")).collect();
+    let first = fault.help.clone().map(|help| help + "; ").unwrap_or_default();
+    fault.help(format!(
+        "{first}to go back, run `apt-get install --allow-downgrades {}` on the host",
+        old.join(" ")
+    ))
 }
 
 /// Those of `names` that are not installed, or not in the wanted version.

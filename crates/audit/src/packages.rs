@@ -18,7 +18,7 @@ pub(super) const STATE: Check = Check {
         configured, and apt refuses to do anything else until they are. The check reads dpkg's own records \
         (/var/lib/dpkg/status and /var/lib/dpkg/updates) without running dpkg, so it also works while dpkg \
         is busy. It is a warning: `skep up` finishes the installation of these packages before it installs \
-        anything else.",
+        anything else. It is an error if a list of a package's files or `statoverride` is damaged.",
     examine: |case| case.each(|subject| [state(subject)]),
 };
 
@@ -65,6 +65,17 @@ pub(super) const UNATTENDED: Check = Check {
 /// dpkg's record of packages.
 pub(super) const STATUS: &str = "/var/lib/dpkg/status";
 
+fn damaged(file: &str) -> Finding {
+    let name = file.rsplit('/').next().unwrap_or_default();
+    let help = match name.strip_suffix(".list") {
+        Some(package) => format!("on the host: `rm {file}`, then `apt-get install --reinstall {package}`"),
+        None => format!("on the host: `sed -i '/\\x00/d' {file}`, and complete or remove its last line"),
+    };
+    Finding::error(format!("{file} is damaged, so dpkg installs nothing"))
+        .seen(file, "has zeros, or half a line")
+        .remedy(help)
+}
+
 fn state(subject: &InspectedHost<'_>) -> Finding {
     let Some(packages) = subject.host.packages().next() else {
         let fault = subject
@@ -74,6 +85,9 @@ fn state(subject: &InspectedHost<'_>) -> Finding {
             .and_then(|state| state.as_ref().err());
         return Finding::unknown("dpkg's record cannot be read").seen_all(fault.map(|fault| (STATUS, fault)));
     };
+    if let Some(file) = subject.inspection.packages.damaged.first() {
+        return damaged(file);
+    }
     let help = "`skep up` finishes the installation; by hand: `dpkg --configure -a && apt-get install -f` on the \
          host";
     match (&packages.unfinished[..], packages.interrupted) {

@@ -81,6 +81,7 @@ mod member;
 pub mod member_file;
 mod platform;
 pub mod request;
+mod resources;
 mod stored_image;
 #[cfg(feature = "controller")]
 mod swarm;
@@ -93,6 +94,7 @@ pub use json::{id, items, read_all, text};
 pub use labels::{COMPOSE_PROJECT, IMAGE, Labelled, Labels, NAMESPACE, NODE_LABEL, VERSION_OF, of_stack};
 pub use member::{Availability, Member, MemberRole, MemberState, Reachability};
 pub use platform::Platform;
+pub use resources::Resources;
 pub use stored_image::StoredImage;
 #[cfg(feature = "controller")]
 pub use swarm::*;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use crate::json::{items, owned, text};
-use crate::{Labels, NODE_LABEL, Platform};
+use crate::{Labels, NODE_LABEL, Platform, Resources, resources};
 
 states! {
     /// The role that a member is meant to have.
@@ -200,9 +200,9 @@ impl Member {
         self.manager.as_ref().map(|manager| manager.reachability)
     }
 
-    /// Its memory in bytes. None if it has not reported that yet.
-    pub fn memory(&self) -> Option<u64> {
-        self.description["Resources"]["MemoryBytes"].as_u64()
+    /// What it offers to tasks. None if it has not reported that yet.
+    pub fn resources(&self) -> Option<Resources<'_>> {
+        Some(resources::read(&self.description["Resources"])).filter(|all| !all.is_empty())
     }
 
     /// Its architecture and system.

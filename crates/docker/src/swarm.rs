@@ -27,7 +27,7 @@ use serde_json::Value;
 pub use service::{Rollback, Service, UpdateState};
 pub use snapshot::SwarmSnapshot;
 pub use spec::{Feature, Spec};
-pub use task::{Task, TaskState};
+pub use task::{Task, TaskState, names_missing_image};
 pub use template::Template;
 
 use crate::json::text;

@@ -26,6 +26,15 @@ impl Engine {
         Ok(before)
     }
 
+    /// The same, without waiting for the moved tasks.
+    ///
+    /// # Errors
+    /// As [`Engine::drain`].
+    pub async fn vacate(&self, node_id: &str) -> Result<(), Error> {
+        self.others_suffice(node_id).await?;
+        self.take_work_off(node_id).await
+    }
+
     /// Drains a member that is about to leave, and waits until its tasks have ended. Does not check the other managers
     /// or the moved tasks. The engine must be a manager.
     ///

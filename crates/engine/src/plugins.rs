@@ -70,14 +70,29 @@ impl Api {
             Err(Error::Refused { status: 409, .. }) => {}
             Err(error) => return Err(error),
         }
-        if !settings.is_empty() {
-            let set = format!("/plugins/{name}/set");
-            self.text("set up the plugin", request(Method::POST, &set, Some(&settings.into()), None)).await?;
+        let set = self.set_up_plugin(name, settings).await;
+        // With a wrong setting, it still has its old ones, and the volumes of its node need it.
+        if set.is_ok() || update {
+            self.start_plugin(name).await?;
         }
-        let start = format!("/plugins/{name}/enable?timeout={START}");
-        match self.text("start the plugin", request(Method::POST, &start, None, None)).await {
+        set
+    }
+
+    async fn set_up_plugin(&self, name: &str, settings: &[String]) -> Result<(), Error> {
+        if settings.is_empty() {
+            return Ok(());
+        }
+        let path = format!("/plugins/{name}/set");
+        self.text("set up the plugin", request(Method::POST, &path, Some(&settings.into()), None))
+            .await
+            .map(drop)
+    }
+
+    async fn start_plugin(&self, name: &str) -> Result<(), Error> {
+        let path = format!("/plugins/{name}/enable?timeout={START}");
+        match self.text("start the plugin", request(Method::POST, &path, None, None)).await {
             Err(Error::Refused { message, .. }) if message.contains("already enabled") => Ok(()),
-            other => other.map(|_| ()),
+            other => other.map(drop),
         }
     }
 }

@@ -36,6 +36,8 @@ pub enum Command {
     NodeDrain,
     #[serde(rename = "node activate")]
     NodeActivate,
+    #[serde(rename = "node reboot")]
+    NodeReboot,
     #[serde(rename = "swarm leave")]
     SwarmLeave,
     #[serde(rename = "swarm lock")]
@@ -117,7 +119,7 @@ impl Command {
 
     /// Whether one more node can run tasks afterwards.
     pub fn makes_room(&self) -> bool {
-        matches!(self, NodeActivate | NodeAdd | NodeReplace)
+        matches!(self, NodeActivate | NodeAdd | NodeReplace | NodeReboot)
     }
 
     /// Whether `--limit` chooses its nodes. Other commands name them, or mean all.

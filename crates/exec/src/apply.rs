@@ -17,6 +17,8 @@ mod journal;
 pub mod ledger;
 mod local;
 mod odd_managers;
+mod outcome;
+mod overlay;
 mod past_members;
 mod place;
 mod port;
@@ -45,8 +47,9 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Progress, Receipt};
+use skep_docker::SwarmSnapshot;
 use skep_event::{Event, Sink};
-use skep_gate::{Allowed, HandOver};
+use skep_gate::{Allowed, Difference, HandOver, Promises};
 use skep_inventory::model::{Inventory, NodeName, When};
 use skep_plan::plan::swarm::SwarmReceipt;
 use skep_plan::plan::{Action, Exclusion, Phase, PhaseName, Plan, Step, Turn};
@@ -124,27 +127,40 @@ pub struct ExecuteOptions<'a> {
 /// Executes a plan as it is, without the safeguards for running services.
 #[deprecated = "skep's own commands execute only plans that have passed its gate"]
 pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
-    execute_steps(plan, &[], means, None).await
+    execute_steps(plan, &[], None, means, None).await.accounts
 }
 
 /// A member whose engine has restarted, and where to say whether it is fit for tasks.
 pub type Restarted = (NodeName, oneshot::Sender<Result<(), Fault>>);
 
-/// Executes a plan. The step that restarts the engine of a member waits for the answer of `restarted`.
+/// What has become of a plan.
+#[derive(Debug, Default)]
+pub struct Executed {
+    /// What was done on the nodes.
+    pub accounts: Accounts,
+    /// What is not as the plan has promised, although no step has failed.
+    pub differences: Vec<Difference>,
+}
+
+/// Executes a plan, and compares what runs then with what ran `before`. The step that restarts the engine of a member waits
+/// for the answer of `restarted`.
 pub async fn execute_allowed(
     plan: &Allowed<Plan>,
+    before: Option<&SwarmSnapshot>,
     means: ExecuteOptions<'_>,
     restarted: mpsc::UnboundedSender<Restarted>,
-) -> Accounts {
-    execute_steps(plan, &plan.verdict().hand_overs, means, Some(restarted)).await
+) -> Executed {
+    let promises = before.map(|swarm| plan.promises(swarm));
+    execute_steps(plan, &plan.verdict().hand_overs, promises, means, Some(restarted)).await
 }
 
 async fn execute_steps(
     plan: &Plan,
     hand_overs: &[HandOver],
+    promises: Option<Promises>,
     means: ExecuteOptions<'_>,
     restarted: Option<mpsc::UnboundedSender<Restarted>>,
-) -> Accounts {
+) -> Executed {
     let ExecuteOptions { sessions, swarm, managers, inventory, run, forks, sink, stop, downloads } = means;
     let executor = Executor {
         plan,
@@ -157,11 +173,13 @@ async fn execute_steps(
         forks: Semaphore::new(forks),
         restarted,
         hand_overs,
+        baseline: outcome::Baseline::new(promises),
         accounts: Mutex::default(),
         held_back: Mutex::default(),
         unfinished: Mutex::default(),
         swarm: swarm::SwarmExecutor::new(sessions, swarm, managers),
     };
+    Box::pin(executor.try_paths_before()).await;
     for phase in &plan.phases {
         sink(Event::PhaseStarted { phase: phase.name });
         let begun = Instant::now();
@@ -171,7 +189,8 @@ async fn execute_steps(
     for (node, fault) in locked(&executor.unfinished).drain(..) {
         executor.account(&node, |account| _ = account.fault.get_or_insert(fault));
     }
-    executor.accounts.into_inner().unwrap_or_else(PoisonError::into_inner)
+    let differences = executor.compare_at_end().await;
+    Executed { accounts: executor.accounts.into_inner().unwrap_or_else(PoisonError::into_inner), differences }
 }
 
 struct Executor<'a> {
@@ -185,6 +204,7 @@ struct Executor<'a> {
     forks: Semaphore,
     restarted: Option<mpsc::UnboundedSender<Restarted>>,
     hand_overs: &'a [HandOver],
+    baseline: outcome::Baseline,
     accounts: Mutex<Accounts>,
     /// The sorts of steps that are no longer done on any node, each with the reason.
     held_back: Mutex<Vec<(Exclusion, Fault)>>,
@@ -262,13 +282,13 @@ impl Executor<'_> {
         self.account(&node, |account| account.time += time);
         match result {
             Ok(Done { receipt, swarm }) => {
+                self.baseline.note(step);
                 self.account(&node, |account| account.changed += 1);
                 (self.sink)(Event::StepDone { node, phase, step: place, ms: millis(time), receipt, swarm });
             }
             Err(fault) => {
-                locked(&self.held_back).extend(held_back_by(step));
-                let changes_host = matches!(step.action, Action::Change(_) | Action::Volumes(_));
-                if turn.drained && changes_host && step.action.exclusion() == Exclusion::Restart {
+                locked(&self.held_back).extend(held_back_by(step, turn));
+                if turn.drained {
                     self.swarm.give_tasks_back(&node).await;
                 }
                 self.account(&node, |account| account.fault = Some(fault.clone()));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
-use skep_docker::{Service, Spec};
+use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::layout::Address;
@@ -13,8 +13,11 @@ use skep_stack::image_needs::Needs;
 use skep_stack::pins::Pin;
 use skep_stack::twins;
 
+use crate::promises::Fate;
 use crate::safeguards::{OF_FILES, OF_TASKS};
-use crate::{Forecast, GateInput, HandOver, ImageQuestion, Origin, Paths, StackChange};
+use crate::{
+    Expectations, Forecast, GateInput, HandOver, ImageQuestion, Origin, Paths, Promises, StackChange,
+};
 
 /// A plan of hosts or of services.
 pub trait Subject: Clone {
@@ -24,6 +27,8 @@ pub trait Subject: Clone {
     fn own_pins(&self) -> Vec<Pin>;
     /// Takes over the table, the findings and the pins.
     fn record(&mut self, verdict: &Verdict);
+    /// The services that it makes, changes or removes, and watches by itself.
+    fn own_services(&self) -> Vec<&str>;
     /// Whether its planner or a safeguard has found a reason not to execute it.
     fn has_refusals(&self) -> bool;
 }
@@ -49,6 +54,7 @@ pub struct Verdict {
     pub(crate) lacks_image: bool,
     /// The services that leave all their nodes.
     pub(crate) moved: BTreeSet<String>,
+    pub(crate) expected: Expectations,
     pub(crate) table: Vec<Interruption>,
     pub(crate) warnings: Vec<Finding>,
     pub(crate) refusals: Vec<Finding>,
@@ -127,12 +133,17 @@ pub(crate) fn judge_tasks(plan: &impl Subject, input: &GateInput<'_>, mut verdic
 }
 
 impl<P: Subject> Decision<P> {
-    pub(crate) fn of(plan: &P, verdict: Verdict, input: &GateInput<'_>) -> Self {
+    pub(crate) fn of(plan: &P, mut verdict: Verdict, input: &GateInput<'_>) -> Self {
         let mut plan = plan.clone();
         plan.record(&verdict);
         if plan.has_refusals() {
             return Self::Refused(Refused { plan, verdict });
         }
+        // The forecast knows nothing about a service that begins to run while the user reads the plan.
+        let idle = input.swarm.services.iter().filter(|service| input.swarm.runs_on(service).is_empty());
+        let not_compared = idle.map(Service::name).chain(plan.own_services());
+        verdict.expected.fates.extend(not_compared.map(|name| (name.to_owned(), Fate::NotCompared)));
+        verdict.expected.layout = input.layout.clone();
         let seen = input.swarm.services.iter().map(|service| service.id().to_owned()).collect();
         Self::Allowed(Allowed { plan, verdict, seen })
     }
@@ -179,6 +190,11 @@ impl<P> Refused<P> {
 }
 
 impl<P> Allowed<P> {
+    /// What has to run afterwards. `before` is the swarm right before the first step.
+    pub fn promises(&self, before: &SwarmSnapshot) -> Promises {
+        self.verdict.expected.promises(before)
+    }
+
     /// What has to be done in addition to the plan.
     pub fn verdict(&self) -> &Verdict {
         &self.verdict

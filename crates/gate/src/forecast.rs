@@ -10,6 +10,7 @@ use skep_plan::plan::task_effect::Absence;
 use skep_stack::image_needs::Needs;
 use skep_stack::image_store::Store;
 use skep_stack::placement::may_start_on;
+use skep_stack::room::NoRoom;
 use skep_stack::twins::program;
 use skep_volumes::left_behind::Departure;
 
@@ -84,6 +85,8 @@ pub(super) struct Disruption {
     pub(super) ends_on: Nodes,
     /// Whether it has no node at some time.
     pub(super) is_ever_without_node: bool,
+    /// Why one of its tasks finds no node afterwards, although nodes fit it.
+    pub(super) no_room: Option<NoRoom>,
 }
 
 impl Disruption {
@@ -110,6 +113,7 @@ impl Disruption {
             starts_on: Nodes::new(),
             ends_on: Nodes::new(),
             is_ever_without_node: false,
+            no_room: None,
         }
     }
 

@@ -67,6 +67,10 @@ impl Subject for Plan {
         }
     }
 
+    fn own_services(&self) -> Vec<&str> {
+        Vec::new()
+    }
+
     fn has_refusals(&self) -> bool {
         !self.refusals.is_empty()
     }

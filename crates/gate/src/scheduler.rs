@@ -3,36 +3,42 @@
 use std::collections::BTreeMap;
 
 use skep_agent::backup::folders::labelled_volume;
-use skep_docker::{Availability, Member, MemberRole};
+use skep_docker::{Availability, Member, MemberRole, Spec};
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::{Host, NODE_LABEL};
 use skep_plan::plan::Step;
 use skep_plan::plan::task_effect::{Absence, TaskEffect};
 use skep_stack::pins::{self, Pin};
-use skep_stack::placement::may_run_on;
+use skep_stack::placement::{may_run_on, may_start_on};
 
 use crate::GateInput;
 use crate::forecast::{Cause, Disruption, Forecast, Nodes, Stop, names, places};
+use crate::occupancy::Occupancy;
 
 /// Chooses members.
 type Which<'a> = &'a dyn Fn(&Member) -> bool;
 
-pub(crate) struct Scheduler {
-    services: Vec<Scheduled>,
+pub(crate) struct Scheduler<'a> {
+    services: Vec<Scheduled<'a>>,
+    occupancy: Occupancy<'a>,
     /// The IDs of the members that the hosts are. The swarm knows a renamed node by its old name until it is labelled.
     ids: BTreeMap<NodeName, String>,
     forecast: Forecast,
 }
 
-struct Scheduled {
+struct Scheduled<'a> {
     one: Disruption,
+    /// Its specification in the swarm.
+    spec: &'a Spec,
+    /// How many of its tasks have lost their node, and have found no other one.
+    homeless: usize,
     /// Whether one of its tasks has no node.
     is_pending: bool,
 }
 
-impl Scheduler {
+impl<'a> Scheduler<'a> {
     /// The swarm before the first step, with these pins.
-    pub(crate) fn new(input: &GateInput<'_>, pins: &[Pin]) -> Self {
+    pub(crate) fn new(input: &GateInput<'a>, pins: &[Pin]) -> Self {
         let mut members = input.swarm.members.clone();
         Pin::label_members(pins, &mut members);
         let mut services = Vec::new();
@@ -45,13 +51,18 @@ impl Scheduler {
             // A service that has a place and does not run has another trouble, and is left out.
             let is_pending = one.runs_on.is_empty() && !spec.is_job() && places(spec, &members).is_empty();
             if is_pending || !one.runs_on.is_empty() {
-                services.push(Scheduled { one, is_pending });
+                services.push(Scheduled { one, spec, homeless: 0, is_pending });
             }
         }
         let id =
             |(name, host): (&NodeName, &Host)| Some((name.clone(), host.engine()?.swarm.node_id.clone()));
         let ids = input.hosts.iter().filter_map(id).collect();
-        Self { services, ids, forecast: Forecast { members, ..Forecast::default() } }
+        Self {
+            services,
+            occupancy: Occupancy::of(input.swarm),
+            ids,
+            forecast: Forecast { members, ..Forecast::default() },
+        }
     }
 
     pub(crate) fn finish(self) -> Forecast {
@@ -137,6 +148,7 @@ impl Scheduler {
     fn rename(&mut self, id: &str, new: &str) {
         let Some(member) = self.forecast.members.iter().find(|member| member.id() == id) else { return };
         let old = NodeName::from(member.name());
+        self.occupancy.rename(&old, new);
         for Scheduled { one, .. } in &mut self.services {
             for nodes in [&mut one.runs_on, &mut one.stops_on, &mut one.starts_on, &mut one.ends_on] {
                 if nodes.remove(&old) {
@@ -176,13 +188,16 @@ impl Scheduler {
     /// Returns the nodes on which tasks end.
     fn schedule(&mut self, cause: Cause) -> Nodes {
         let members = &self.forecast.members;
-        self.services.iter_mut().flat_map(|service| service.schedule(members, cause)).collect()
+        self.services
+            .iter_mut()
+            .flat_map(|service| service.schedule(members, &mut self.occupancy, cause))
+            .collect()
     }
 }
 
-impl Scheduled {
+impl<'a> Scheduled<'a> {
     /// Ends the tasks that cannot stay, and places those without a node. Returns the nodes on which tasks end.
-    fn schedule(&mut self, members: &[Member], cause: Cause) -> Nodes {
+    fn schedule(&mut self, members: &[Member], occupancy: &mut Occupancy<'a>, cause: Cause) -> Nodes {
         let one = &mut self.one;
         let Some(spec) = &one.next else { return Nodes::new() };
         let lost = &one.ends_on - &names(may_run_on(spec, members));
@@ -192,19 +207,36 @@ impl Scheduled {
             self.is_pending = true;
         }
         one.ends_on = &one.ends_on - &lost;
-        let mut free = places(spec, members);
-        if spec.is_global() {
-            free = &free - &one.ends_on;
+        self.homeless += occupancy.evict(&one.service, &lost);
+        if self.is_pending {
+            self.place_tasks(members, occupancy);
         }
-        if self.is_pending && !free.is_empty() {
-            // A global service also takes each node that comes later.
-            self.is_pending = spec.is_global();
-            one.starts_on.extend(free.clone());
-            one.ends_on.extend(free);
-        }
+        let one = &mut self.one;
         one.is_ever_without_node |= one.ends_on.is_empty();
         one.stops_on.extend(lost.clone());
         lost
+    }
+
+    fn place_tasks(&mut self, members: &[Member], occupancy: &mut Occupancy<'a>) {
+        let one = &mut self.one;
+        let Some(next) = one.next.as_ref().filter(|next| !next.is_off()) else { return };
+        let fitting = may_start_on(next, members);
+        let mut free = fitting.clone();
+        if next.is_global() {
+            // It stays pending, because it also takes each node that comes later.
+            free.retain(|member| !one.ends_on.contains(&member.name().into()));
+        } else {
+            free.retain(|member| occupancy.lacks_room(self.spec, member).is_none());
+            while self.homeless > 0 && occupancy.place(self.spec, &free) {
+                self.homeless -= 1;
+            }
+            self.is_pending = free.is_empty() || self.homeless > 0;
+            let reason = fitting.iter().find_map(|member| occupancy.lacks_room(self.spec, member));
+            one.no_room = if self.homeless > 0 { reason } else { None };
+        }
+        let free = names(free);
+        one.starts_on.extend(free.clone());
+        one.ends_on.extend(free);
     }
 }
 

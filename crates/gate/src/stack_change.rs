@@ -5,6 +5,7 @@ use std::path::Path;
 
 use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_stack::compare::{Difference, compare_services};
+use skep_stack::health::Assessment;
 use skep_stack::image_needs::{self, Need, Needs};
 use skep_stack::local_files::data_of;
 use skep_stack::pins::{self, NewLabel, Pin};
@@ -181,6 +182,13 @@ impl Subject for StackChange {
         shown.problems.extend(verdict.refusals.clone());
     }
 
+    fn own_services(&self) -> Vec<&str> {
+        let listed = self.planned.shown.services.iter().filter(|line| line.fate == ServiceAction::Removed);
+        let removed = listed.map(|line| line.name.as_str());
+        let unsettled = self.planned.unsettled.iter().map(Service::name);
+        self.planned.work.iter().map(ServiceChange::name).chain(removed).chain(unsettled).collect()
+    }
+
     fn has_refusals(&self) -> bool {
         !self.planned.shown.problems.is_empty()
     }
@@ -207,6 +215,13 @@ fn changed(work: &ServiceChange, swarm: &SwarmSnapshot) -> Disruption {
         Some(service) => Disruption { next: Some(next.clone()), ..Disruption::of(service, swarm) },
         None => Disruption::new(next),
     };
+    // A task that the swarm has given up has left its files on its last node.
+    if let Some(service) =
+        work.running.as_ref().filter(|service| Assessment::of(service, swarm).is_abandoned())
+    {
+        let last = swarm.tasks_of(service).max_by_key(|task| task.created());
+        one.runs_on.extend(names(last.and_then(|task| swarm.member_of(task))));
+    }
     one.stops_on = if work.restarts || work.replace || one.shrinks() {
         one.runs_on.clone()
     } else {

@@ -2,7 +2,9 @@
 
 mod binds;
 mod commands;
+mod comparison;
 mod placed_files;
+mod room;
 mod writers;
 
 use std::path::PathBuf;

@@ -29,13 +29,22 @@ pub struct DiskKeys {
 pub enum Format {
     /// The usual one.
     Ext4,
-    /// The node needs xfsprogs.
+    /// skep installs xfsprogs for it.
     Xfs,
-    /// The node needs btrfs-progs.
+    /// skep installs btrfs-progs for it.
     Btrfs,
 }
 
 impl Format {
+    /// The package with its mkfs.
+    pub fn package(self) -> &'static str {
+        match self {
+            Self::Ext4 => "e2fsprogs",
+            Self::Xfs => "xfsprogs",
+            Self::Btrfs => "btrfs-progs",
+        }
+    }
+
     /// Its name for mkfs.
     pub fn name(self) -> &'static str {
         match self {

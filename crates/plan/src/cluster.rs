@@ -24,6 +24,7 @@ pub mod new_address;
 pub mod obstacle;
 pub mod on_disk;
 pub mod open_hosts;
+pub mod overlay;
 pub mod placement;
 pub mod quorum;
 pub mod remedy;

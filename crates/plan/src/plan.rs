@@ -20,6 +20,7 @@ mod in_turn;
 pub mod layout;
 mod make;
 pub mod next_engine;
+pub mod node_reboot;
 mod own_units;
 pub mod placed;
 pub mod purge;

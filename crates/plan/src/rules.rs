@@ -11,6 +11,8 @@ pub(crate) mod moved;
 pub mod nfs;
 pub mod pools;
 pub mod releases;
+pub mod restarts;
+pub mod source_address;
 
 pub use findings::{SKEP_UP, grouped, joined_or, on_host, or_ok};
 pub use inspected::InspectedHost;

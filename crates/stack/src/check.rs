@@ -17,6 +17,11 @@ pub(super) fn networks(stack: &Stack, observed: &SwarmSnapshot, plan: &mut Stack
         let wanted = network.wanted();
         let wanted = wanted.as_ref();
         plan.warnings.extend(there.or(wanted).into_iter().flat_map(|it| networks::warnings(it, observed)));
+        let own = stack.services.iter().map(|service| service.spec());
+        let others = observed.specs().filter(|spec| spec.labels().stack() != Some(&stack.name));
+        let full =
+            there.or(wanted).and_then(|it| networks::too_full(it, own.chain(others), &observed.members));
+        plan.warnings.extend(full);
         match (there, wanted) {
             (Some(there), _) if there.is_unallocated() => {
                 let help = "engines cannot change a network: use one with another name, and with a free IPv4 subnet or none";

@@ -109,6 +109,11 @@ impl Assessment {
         all
     }
 
+    /// Whether the swarm has given up a task that a drain or a reboot has ended. A forced update starts it.
+    pub fn is_abandoned(&self) -> bool {
+        matches!(self.cause, Cause::Abandoned(_))
+    }
+
     /// What to report. None unless somebody has to act.
     pub fn finding(&self) -> Option<Finding> {
         self.health.needs_help().then(|| self.finding_with(self.health.summary()))
@@ -136,7 +141,7 @@ impl Assessment {
 
     fn next_command(&self) -> Option<NextCommand> {
         match &self.cause {
-            Cause::Forgotten => Some(NextCommand::Restart(self.health.service.clone())),
+            Cause::Forgotten | Cause::Abandoned(_) => Some(NextCommand::Restart(self.health.service.clone())),
             Cause::Unplaced { why: Some(NoPlace::ShutDown), .. } => Some(NextCommand::Start),
             Cause::Unplaced { why: Some(NoPlace::Idle(node)), .. } => {
                 Some(NextCommand::Activate(node.clone()))
@@ -173,11 +178,14 @@ impl Replicas<'_> {
         if is_well || only_waits || self.stop().is_some() {
             return cause.to_string();
         }
-        let lost = went_down(&self.nodes_to_blame());
-        if cause.condition() == Condition::Failed && self.old() > 0 {
-            return format!("the new version fails: {cause}{lost}");
+        let mut nodes = went_down(&self.nodes_to_blame());
+        if let (Cause::Fails(_), Some(node)) = (cause, self.only_failing_node()) {
+            nodes += &format!("; it fails only on {node}");
         }
-        format!("{cause}{lost}")
+        if cause.condition() == Condition::Failed && self.old() > 0 {
+            return format!("the new version fails: {cause}{nodes}");
+        }
+        format!("{cause}{nodes}")
     }
 
     /// None unless the update has stopped before all replicas had the new version.
@@ -215,6 +223,12 @@ impl Replicas<'_> {
         };
         let cause = match states.first() {
             Some((Replica::Unplaced, task)) => self.why_unplaced(task),
+            Some((Replica::GivenUp, task))
+                if !self.service.spec().is_job() && self.was_stopped_from_outside(task) =>
+            {
+                let has_words = matches!(task.state(), TaskState::Complete | TaskState::Failed);
+                Cause::Abandoned(has_words.then(|| TaskFailure::of(task)))
+            }
             Some((Replica::GivenUp | Replica::Crashes, task)) => Cause::Fails(TaskFailure::of(task)),
             Some((Replica::Starts, task)) if task.has_ended() => Cause::Restarts(TaskFailure::of(task)),
             _ if self.old() > 0 => Cause::Starts(Progress::OldTasks),
@@ -232,7 +246,7 @@ impl Replicas<'_> {
         cause
     }
 
-    fn why_unplaced(&self, task: &Task) -> Cause {
+    pub(super) fn why_unplaced(&self, task: &Task) -> Cause {
         let has_place = !may_start_on(self.service.spec(), &self.swarm.members).is_empty();
         if has_place && self.is_forgotten(task) {
             return Cause::Forgotten;

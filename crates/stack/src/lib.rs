@@ -35,6 +35,7 @@ pub mod pushed;
 pub mod removals;
 pub mod replaced_images;
 pub mod replaces;
+pub mod room;
 pub mod share_users;
 pub mod slow_stop;
 pub mod source;

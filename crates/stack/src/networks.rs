@@ -1,10 +1,11 @@
 //! Networks that a swarm accepts, but that do not work.
 
 use ipnet::IpNet;
-use skep_docker::{Network, Spec, SwarmSnapshot};
+use skep_docker::{Member, Network, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
 use skep_plan::plan::upgrade::known::{self, release};
 
+use super::placement::may_start_on;
 use super::plan::advice;
 
 const NO_IPV6: &str = "Docker 29 allocates no overlay network with an IPv6 subnet (moby issue 52469)";
@@ -48,15 +49,43 @@ pub(super) fn warnings(network: &Network, swarm: &SwarmSnapshot) -> Vec<Finding>
 pub(super) fn too_small<'s>(network: &Network, services: impl Iterator<Item = &'s Spec>) -> Option<Finding> {
     let users = services.filter(|spec| spec.template().networks().any(|name| name == network.name()));
     let tasks: u64 = users.map(|spec| spec.replicas().unwrap_or(1)).sum();
-    let size: u64 =
-        subnets(network).iter().filter(|it| it.addr().is_ipv4()).map(|it| 1 << (32 - it.prefix_len())).sum();
     let message = format!(
         "the subnet of `{}` has too few addresses for {}",
         network.name(),
         if tasks == 1 { "its task" } else { "its tasks" }
     );
-    (network.is_overlay() && (1..tasks + 4).contains(&size))
+    (network.is_overlay() && (1..tasks + 4).contains(&size(network)))
         .then(|| advice(message, "choose a larger one; each node needs an address there too"))
+}
+
+/// The warning if a network has fewer addresses than these services need: one for each task, each service and each node.
+pub fn too_full<'s>(
+    network: &Network,
+    services: impl Iterator<Item = &'s Spec>,
+    members: &[Member],
+) -> Option<Finding> {
+    /// Its first and last address, and its gateway.
+    const OWN: u64 = 3;
+    let is_user =
+        |spec: &&Spec| spec.template().networks().any(|name| name == network.name() || name == network.id());
+    let replicas =
+        |spec: &Spec| spec.tasks_at_once().unwrap_or_else(|| may_start_on(spec, members).len() as u64);
+    let users: Vec<_> = services.filter(is_user).collect();
+    let tasks: u64 = users.iter().copied().map(replicas).sum();
+    let virtual_addresses = users.iter().filter(|spec| spec.has_virtual_address()).count() as u64;
+    let needed = tasks + virtual_addresses + tasks.min(members.len() as u64);
+    let free = size(network).checked_sub(OWN)?;
+    let message = format!(
+        "the network `{}` has {free} addresses, and its tasks, services and nodes need up to {needed}",
+        network.name()
+    );
+    let help = "give the network a new name and a larger subnet in its file, or run fewer tasks in it";
+    (network.is_overlay() && needed > free).then(|| advice(message, help))
+}
+
+/// How many IPv4 addresses it has. 0 if the swarm has yet to choose its subnet.
+fn size(network: &Network) -> u64 {
+    subnets(network).iter().filter(|it| it.addr().is_ipv4()).map(|it| 1 << (32 - it.prefix_len())).sum()
 }
 
 /// Why a network has no addresses. The swarm does not say that, and lists such a network without its subnets. So the
@@ -81,8 +110,15 @@ pub fn unallocated(network: &Network, swarm: &SwarmSnapshot) -> String {
 /// The same for the first such network of a service. None if it has none.
 pub(super) fn unallocated_of(spec: &Spec, swarm: &SwarmSnapshot) -> Option<String> {
     let is_used = |network: &&Network| spec.template().networks().any(|id| id == network.id());
-    let network = swarm.networks.iter().filter(|it| it.is_unallocated()).find(is_used)?;
-    Some(unallocated(network, swarm))
+    let mut used = swarm.networks.iter().filter(is_used);
+    if let Some(network) = used.clone().find(|network| network.is_unallocated()) {
+        return Some(unallocated(network, swarm));
+    }
+    // Another task may be about to give its address back.
+    if swarm.has_stopping_tasks() {
+        return None;
+    }
+    used.find_map(|network| too_full(network, swarm.specs(), &swarm.members)).map(|finding| finding.message)
 }
 
 #[cfg(test)]

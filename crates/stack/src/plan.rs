@@ -14,7 +14,7 @@ pub use shown::{Folder, NewFile, NewImage, ServiceAction, ServicePlan, StackPlan
 pub use skep_docker::of_stack;
 use specification::specification;
 
-use super::compare::{Difference, compare_services};
+use super::compare::{Change, Difference, compare_services};
 use super::convert::{Service, Stack};
 use super::health::{Assessment, Condition};
 
@@ -177,9 +177,21 @@ impl Planned {
             changes: Vec::new(),
         };
         if let Some(running) = &work.running {
-            let Difference { changes, restarts, replaces } =
+            let Difference { mut changes, mut restarts, replaces } =
                 compare_services(running.spec(), &work.spec, &network_names(observed));
-            let health = Assessment::of(running, observed).health;
+            let assessment = Assessment::of(running, observed);
+            if assessment.is_abandoned() && !restarts {
+                work.spec.keep_tasks(running.spec());
+                work.spec.force_update();
+                let state = Some("given up by the swarm".to_owned());
+                changes.push(Change {
+                    key: "tasks".to_owned(),
+                    before: state,
+                    after: Some("started again".to_owned()),
+                });
+                restarts = true;
+            }
+            let health = assessment.health;
             if changes.is_empty() {
                 self.shown.services.push(ServicePlan { fate: ServiceAction::Unchanged, ..shown });
                 if !health.is_well() {

@@ -53,7 +53,7 @@ pub fn missing(work: &[ServiceChange], nodes: &[Member]) -> BTreeMap<String, BTr
     missing
 }
 
-fn drivers(spec: &Spec) -> impl Iterator<Item = &str> {
+pub(super) fn drivers(spec: &Spec) -> impl Iterator<Item = &str> {
     spec.mounts().filter_map(|mount| mount.plugin()).filter(|name| !name.contains("{{"))
 }
 

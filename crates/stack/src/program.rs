@@ -24,6 +24,7 @@ if [ "$(sha256sum 2>/dev/null <"$program" | cut -c-64)" != "$sum" ]; then
     chmod 755 "$program.new"
     mv "$program.new" "$program"
 fi
+[ -e "$units/skep-plugin-$name.service" ] && is_new= || is_new=yes
 printf %s @FIRST_USE@ >"$units/.skep-new" && mv "$units/.skep-new" "$units/skep-plugin-$name-use.service"
 printf %s @UNIT@ >"$units/.skep-new" && mv "$units/.skep-new" "$units/skep-plugin-$name.service"
 systemctl daemon-reload
@@ -31,6 +32,15 @@ systemctl enable --quiet "skep-plugin-$name.service" "skep-plugin-$name-use.serv
 systemctl restart "skep-plugin-$name.service"
 systemctl start "skep-plugin-$name-use.service" || {
     journalctl -o cat --no-pager -n 4 -u "skep-plugin-$name.service" -u "skep-plugin-$name-use.service" >&2
+    sockets=$(cd /run/docker/plugins && echo *.sock) || true
+    [ -e "/run/docker/plugins/$name.sock" ] || [ "$sockets" = '*.sock' ] ||
+        echo "its name in the inventory must be that of its socket; the node has $sockets" >&2
+    if [ "$is_new" ]; then
+        systemctl disable --now --quiet "skep-plugin-$name.service" "skep-plugin-$name-use.service"
+        systemctl reset-failed "skep-plugin-$name*"
+        rm "$units/skep-plugin-$name.service" "$units/skep-plugin-$name-use.service" "$program"
+        systemctl daemon-reload
+    fi
     exit 1
 }
 "#;

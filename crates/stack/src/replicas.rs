@@ -1,6 +1,7 @@
 //! The tasks of one service, grouped by the replica that they belong to.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use jiff::SignedDuration;
@@ -16,6 +17,12 @@ const PERIODIC: Duration = Duration::from_secs(30);
 
 /// Within this time after a change, the scheduler has tried again to place a task.
 pub(super) const NEXT_TRY: Duration = Duration::from_secs(3);
+
+/// When a node reports its tasks, from the moment at which the managers note that it is back. Their clocks differ a little.
+const FIRST_REPORT: Range<SignedDuration> = SignedDuration::from_millis(-500)..SignedDuration::from_secs(5);
+
+/// A task that ends sooner than this was not cut short by a restart of its node, as far as skep can know.
+const LIFE_OF_A_SERVER: SignedDuration = SignedDuration::from_mins(1);
 
 const NO_PORT: &str = "port already in use";
 
@@ -125,9 +132,9 @@ impl<'a> Replicas<'a> {
         self.replica(tasks).is_some_and(|(state, _)| state >= Replica::Runs)
     }
 
-    fn replica(&self, tasks: &[&'a Task]) -> Option<(Replica, &'a Task)> {
+    pub(super) fn replica(&self, tasks: &[&'a Task]) -> Option<(Replica, &'a Task)> {
         let Some(at) = tasks.iter().rposition(|task| task.should_run() && self.is_current(task)) else {
-            let last = tasks.last().copied().filter(|last| last.has_ended() && self.is_current(last))?;
+            let last = tasks.last().copied().filter(|last| self.is_over(last) && self.is_current(last))?;
             // For a moment, a failed task has no successor. One that is rejected has none until its restart's delay is over.
             let goes_on = matches!(last.desired_state(), TaskState::Ready | TaskState::Running)
                 && self.has_failed(last)
@@ -159,6 +166,11 @@ impl<'a> Replicas<'a> {
         Some((Replica::Starts, before.filter(|before| self.has_failed(before)).unwrap_or(task)))
     }
 
+    /// The swarm makes the successor of a task when it tells that task to stop, or never. Only jobs get theirs later.
+    fn is_over(&self, task: &Task) -> bool {
+        task.has_ended() || (task.desired_state() == TaskState::Shutdown && !self.service.spec().is_job())
+    }
+
     fn ended(&self, last: &'a Task) -> Option<(Replica, &'a Task)> {
         let is_limited = self.service.spec().template().has_limited_restarts()
             || (self.may_end() && last.state() == TaskState::Complete);
@@ -174,10 +186,7 @@ impl<'a> Replicas<'a> {
         let &[.., first, second, last] = tasks else { return false };
         let life = |task: &Task, next: &Task| next.created().duration_since(task.created());
         let longest = life(first, second).max(life(second, last));
-        // An engine reports 255 for the containers that a reboot has ended, and 143 for those that it has stopped with itself.
-        let is_unhealthy = second.error_has("unhealthy");
-        let was_stopped = matches!(second.exit_code(), Some(255 | 143)) && !is_unhealthy;
-        let is_suspect = !was_stopped && second.state() != TaskState::Rejected;
+        let is_suspect = !second.has_ended_with_engine() && second.state() != TaskState::Rejected;
         let is_unproven = is_suspect
             && longest < SHORT_LIFE
             && self.age(last).is_some_and(|age| age < longest.unsigned_abs());
@@ -190,7 +199,7 @@ impl<'a> Replicas<'a> {
         self.swarm.at.duration_since(task.since()).try_into().ok()
     }
 
-    fn is_periodic(&self) -> bool {
+    pub(super) fn is_periodic(&self) -> bool {
         self.service.spec().template().restart_delay() >= Some(PERIODIC)
     }
 
@@ -200,9 +209,48 @@ impl<'a> Replicas<'a> {
     }
 
     fn has_succeeded(&self, task: &Task) -> bool {
-        let is_meant = self.service.spec().is_job()
-            || (!task.template().has_health_check() && (self.may_end() || self.is_periodic()));
-        task.state() == TaskState::Complete && is_meant
+        if task.state() != TaskState::Complete {
+            return false;
+        }
+        if self.service.spec().is_job() {
+            return true;
+        }
+        let is_one_shot = self.may_end() && !self.is_stopped_server(task);
+        !task.template().has_health_check() && (is_one_shot || self.is_periodic())
+    }
+
+    /// Whether a task that has ended with 0 is a server. It is if it has ports, or if it has run for a while, and its node
+    /// has reported its end right after a restart.
+    fn is_stopped_server(&self, task: &Task) -> bool {
+        if self.service.spec().ports().next().is_some() {
+            return true;
+        }
+        let has_just_come_back =
+            |member: &Member| FIRST_REPORT.contains(&task.since().duration_since(member.updated()));
+        task.since().duration_since(task.created()) > LIFE_OF_A_SERVER
+            && self.swarm.member_of(task).is_some_and(has_just_come_back)
+    }
+
+    /// Whether a task has ended through a drain, a reboot or the loss of its node, and not through its own program.
+    pub(super) fn was_stopped_from_outside(&self, task: &Task) -> bool {
+        match task.state() {
+            TaskState::Complete => self.is_stopped_server(task),
+            TaskState::Failed => task.has_ended_with_engine() || task.was_killed(),
+            TaskState::Rejected => task.is_evicted(),
+            _ => true,
+        }
+    }
+
+    /// The only node on which tasks have failed, while one with the same specification runs on another node.
+    pub(super) fn only_failing_node(&self) -> Option<&'a str> {
+        let node_of = |task: &&Task| self.swarm.member_of(task).map(Member::name);
+        let current = self.tasks.iter().copied().filter(|task| self.is_current(task));
+        let failed = current.clone().filter(|task| self.has_failed(task) && !task.has_ended_with_engine());
+        let mut failing: BTreeSet<_> = failed.filter_map(|task| node_of(&task)).collect();
+        let node = failing.pop_first()?;
+        let runs_elsewhere =
+            current.filter(|task| self.swarm.runs(task)).any(|task| node_of(&task) != Some(node));
+        (failing.is_empty() && runs_elsewhere).then_some(node)
     }
 
     pub(super) fn has_failed(&self, task: &Task) -> bool {

@@ -1,7 +1,7 @@
 //! The words for tasks: their names, and why they do not run.
 
 use skep_base::fetch::{Asker, Cause};
-use skep_docker::{Task, TaskState};
+use skep_docker::{Task, TaskState, names_missing_image};
 
 /// The name of a task for people: `web_app.2`.
 pub fn task_name(service: &str, task: &Task) -> String {
@@ -48,13 +48,7 @@ pub fn hint(message: &str) -> Option<&'static str> {
         cause @ (Cause::NoTls | Cause::Compression) => cause.help(Asker::Engine),
         _ => None,
     };
-    // From 29.7 on, an engine reports the failed pull in place of "No such image".
-    const NO_IMAGE: [&str; 4] =
-        ["No such image", "failed to resolve reference", "pull access denied", "manifest unknown"];
-    let no_image = NO_IMAGE
-        .iter()
-        .any(|part| message.contains(part))
-        .then_some("check its name, and that the nodes can pull it");
+    let no_image = names_missing_image(message).then_some("check its name, and that the nodes can pull it");
     HINTS
         .iter()
         .find(|(part, _)| message.contains(part))

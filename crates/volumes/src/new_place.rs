@@ -5,6 +5,7 @@ use skep_docker::{Member, Mount, Service, Spec, Task};
 use skep_stack::local_files::{data_of, uses};
 use skep_stack::pins::{self, NewLabel};
 use skep_stack::placement::eligible;
+use skep_stack::room::lacks_room;
 
 use super::Catalog;
 
@@ -97,20 +98,18 @@ impl Search<'_> {
     /// How many things would keep the users of the volume from starting there.
     fn obstacles(&self, member: &Member) -> usize {
         let neighbours = self.neighbours(member);
-        let reserved: u64 = neighbours.iter().chain(&self.users).copied().map(Spec::reserved_memory).sum();
-        let lacks_memory = member.memory().is_some_and(|memory| reserved > memory);
-
-        let ports =
-            self.users.iter().flat_map(|user| user.ports()).filter(|port| port.on_host && port.is_fixed());
-        let taken_ports =
-            ports.filter(|port| neighbours.iter().any(|other| other.ports().any(|own| own == *port)));
+        let has_no_room = |user: &&&Spec| {
+            let other_users = self.users.iter().filter(|other| other.name() != user.name());
+            let tasks: Vec<_> = neighbours.iter().chain(other_users).copied().collect();
+            lacks_room(user, member, &tasks).is_some()
+        };
 
         let paths = self.users.iter().flat_map(|user| user.mounts()).filter_map(Mount::path_of_node);
         let exists =
             |path| self.catalog.measures.contains_key(&(member.name().into(), self.catalog.data_name(path)));
         let missing_paths = paths.filter(|path| !exists(path));
 
-        usize::from(lacks_memory) + taken_ports.count() + missing_paths.count()
+        self.users.iter().filter(has_no_room).count() + missing_paths.count()
     }
 
     /// The other services that run on a member, or that are new and will follow their data to it.

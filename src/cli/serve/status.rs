@@ -166,7 +166,8 @@ fn about_ledger(ledger: &Ledger, swarm: &SwarmSnapshot) -> Vec<StatusLine> {
         .map(|it| it.health)
         .filter(|health| is_served(health) && !health.is_well())
     {
-        lines.push(line(&health.service, Tone::Warn, health.summary()));
+        let tone = if health.needs_help() || health.running == 0 { Tone::Bad } else { Tone::Warn };
+        lines.push(line(&health.service, tone, health.summary()));
     }
     lines.extend(ledger.images.iter().filter_map(|(service, record)| {
         let newer = format!("{} has a newer image", record.image);

@@ -25,7 +25,8 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let name_of = |task: &Task| {
         task_name(observed.services.iter().find(|service| service.has(task)).map_or("?", Service::name), task)
     };
-    let node_of = |task: &Task| observed.member_of(task).map_or("", |node| node.hostname());
+    let node_of = |task: &Task| observed.member_of(task).map_or("", Member::name);
+    let hostname_of = |task: &Task| observed.member_of(task).map_or("", Member::hostname);
     tasks.sort_by_key(|task| {
         let made = task.created();
         (name_of(task), node_of(task), std::cmp::Reverse(made))
@@ -44,7 +45,7 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
         let since = task.since_text();
         let desired = task.desired_state();
         if printer.json() {
-            let task = json!({ "task": name_of(task), "id": task.id(), "node": node_of(task), "state": state.as_str(), "desired": desired.as_str(), "since": since, "image": image, "error": error });
+            let task = json!({ "task": name_of(task), "id": task.id(), "node": hostname_of(task), "node_name": node_of(task), "state": state.as_str(), "desired": desired.as_str(), "since": since, "image": image, "error": error });
             printer.result(&task.to_string());
             continue;
         }

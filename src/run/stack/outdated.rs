@@ -13,7 +13,7 @@ use skep_plan::cluster::Finding;
 use skep_stack::image::Image;
 use skep_stack::login::Logins;
 use skep_stack::plan::advice;
-use skep_stack::pushed;
+use skep_stack::pushed::{self, Pushed};
 
 #[derive(Default)]
 pub(crate) struct Outdated {
@@ -27,6 +27,8 @@ pub(crate) struct Outdated {
     pub(crate) unknown: Vec<Finding>,
     /// The services that have no digest to compare.
     pub(crate) unpinned: Vec<String>,
+    /// The newer images of `skep image push`, by service. No registry has them, so only a deployment brings them.
+    pub(crate) pushed: BTreeMap<String, Pushed>,
 }
 
 /// Asks the registries from this computer. An engine would download the manifest, which Docker Hub counts as a pull.
@@ -40,9 +42,11 @@ pub(crate) async fn find(
     for service in &swarm.services {
         let spec = service.spec();
         match followed_tag(spec) {
-            // No registry has the images of `skep image push`.
-            Some((tag, _)) if pushed::find(swarm, &tag).is_some() => {}
-            Some((tag, digest)) => tags.entry(tag).or_default().push((service.name(), digest)),
+            Some((tag, digest)) => match pushed::find(swarm, &tag) {
+                Some((_, newest)) if newest.digest == digest => {}
+                Some((_, newest)) => _ = outdated.pushed.insert(service.name().to_owned(), newest),
+                None => tags.entry(tag).or_default().push((service.name(), digest)),
+            },
             None if Image::read(spec.image()).exact_digest().is_none() => {
                 outdated.unpinned.push(service.name().to_owned())
             }

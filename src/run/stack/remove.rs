@@ -37,6 +37,6 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
         return Ok(flow.end_on_swarm(exit::FAILED, None).await);
     }
     let remove = async |change| execute::executor(&connections, &manager, change, START_LIMIT).remove().await;
-    try_join_all(changes.iter().map(remove)).await?;
-    Ok(flow.end_on_swarm(exit::OK, None).await)
+    let others_run = try_join_all(changes.iter().map(remove)).await?;
+    Ok(flow.end_on_swarm(exit::of(!others_run.contains(&false)), None).await)
 }

@@ -12,11 +12,12 @@ use skep_exec::apply::stack::Manager;
 use skep_inventory::model::Inventory;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::{Plan, serve};
-use skep_stack::convert::Stack;
+use skep_stack::convert::{Content, Stack};
 use skep_stack::load::Project;
 use skep_stack::source::clean;
 
 use crate::run::Run;
+use crate::run::failure::Failure;
 use crate::run::manager;
 use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
@@ -116,6 +117,19 @@ pub(super) fn about_untracked(run: &Run<'_>, read: &(Project, Stack)) -> Option<
     let help =
         format!("commit what is not secret; write the rest under `serve`: `files: [{}]`", names.join(", "));
     (!names.is_empty()).then(|| Finding::warning(message).remedy(help))
+}
+
+/// Fails if a config or secret of a stack comes from a command.
+pub(crate) fn refuse_commands(stack: &Stack) -> Result<(), Failure> {
+    let mut objects = stack.configs.iter().chain(&stack.secrets);
+    let Some(object) = objects.find(|object| matches!(object.content, Some(Content::Command(_)))) else {
+        return Ok(());
+    };
+    Err(Failure::usage(format!(
+        "`{}` comes from a command, and `skep serve` must not run commands of the repository",
+        object.name
+    ))
+    .help("to allow that, set `serve.commands: true` and run `skep up`"))
 }
 
 /// The warning for a plan that changes a stack of `skep serve`.

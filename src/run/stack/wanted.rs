@@ -78,6 +78,16 @@ impl Stacks {
         failed.is_empty()
     }
 
+    /// Fails if `skep serve` would refuse each commit with these stacks.
+    pub(crate) fn check_for_serve(&self, inventory: &Inventory) -> Result<(), Failure> {
+        match &inventory.serve {
+            Some(serve) if serve.policy.repository.is_some() && !serve.policy.commands => {
+                self.0.iter().try_for_each(|(_, stack)| served::refuse_commands(stack))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The images of all services, as the files name them.
     pub(crate) fn images(&self) -> impl Iterator<Item = &str> {
         self.0.iter().flat_map(|(_, stack)| &stack.services).map(|service| service.image.as_str())

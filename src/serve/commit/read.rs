@@ -18,6 +18,7 @@ use crate::run::inputs::{WholeInventory, read_and_warn};
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
 use crate::run::stack::project;
+use crate::run::stack::served::refuse_commands;
 use crate::serve::checkout::Checkout;
 use crate::serve::installed;
 use crate::serve::reconcile::Reconciler;
@@ -193,16 +194,4 @@ fn refuse_binds(stack: &Stack, tree: &Path) -> Result<(), Failure> {
         }
     }
     Ok(())
-}
-
-fn refuse_commands(stack: &Stack) -> Result<(), Failure> {
-    let mut objects = stack.configs.iter().chain(&stack.secrets);
-    let Some(object) = objects.find(|object| matches!(object.content, Some(Content::Command(_)))) else {
-        return Ok(());
-    };
-    Err(Failure::usage(format!(
-        "`{}` comes from a command, and `skep serve` must not run commands of the repository",
-        object.name
-    ))
-    .help("to allow that, set `serve.commands: true` and run `skep up`"))
 }

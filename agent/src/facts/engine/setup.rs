@@ -38,6 +38,9 @@ pub struct Setup {
     /// The types of the file systems that cannot hold an engine's data, and of those below them, by mount point.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub file_systems: BTreeMap<PathBuf, String>,
+    /// Whether the running engine is older than its installed program.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_outdated: bool,
 }
 
 /// An engine that snapd installed. It has its own unit, options and data.
@@ -89,6 +92,7 @@ impl Setup {
             kept_ports: Vec::new(),
             flags: names.filter_map(|word| word.split('=').next()).map(str::to_owned).collect(),
             file_systems: file_systems(host),
+            is_outdated: crate::host::processes::engine_is_outdated(host),
             snap: snap(host),
             rootless: crate::host::processes::rootless(host),
             masked: those(UNITS, |unit| is_masked(host, unit)),
@@ -119,12 +123,21 @@ fn is_masked(host: &Host, unit: &str) -> bool {
 /// File systems without owners and links. `fuseblk` is that of ntfs-3g and exfat-fuse.
 pub const UNFIT_FILE_SYSTEMS: [&str; 6] = ["ntfs", "ntfs3", "exfat", "vfat", "msdos", "fuseblk"];
 
+/// A root of this kind, as overlayroot makes it, forgets all changes at each boot.
+pub const OVERLAY: &str = "overlay";
+
 fn file_systems(host: &Host) -> BTreeMap<PathBuf, String> {
     let mut all: BTreeMap<_, _> =
         mount_table(host, "self").into_iter().map(|row| (row.at, row.info.fstype)).collect();
     let unfit = all.iter().filter(|(_, kind)| UNFIT_FILE_SYSTEMS.contains(&kind.as_str()));
-    let unfit: Vec<_> = unfit.map(|(at, _)| at.clone()).collect();
-    all.retain(|at, _| unfit.iter().any(|above| at.starts_with(above)));
+    let mut unfit: Vec<_> = unfit.map(|(at, _)| at.clone()).collect();
+    if all.get(Path::new("/")).is_some_and(|kind| kind == OVERLAY) {
+        unfit.push("/".into());
+    }
+    // Each container has an overlay of its own.
+    all.retain(|at, kind| {
+        unfit.iter().any(|above| at.starts_with(above)) && (kind != OVERLAY || at == Path::new("/"))
+    });
     all
 }
 

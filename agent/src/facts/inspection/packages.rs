@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::read::names_in;
 use crate::host::Host;
 use crate::host::dpkg::Status;
 use crate::resource::packages::reach::{self, Unreachable};
@@ -21,6 +22,9 @@ pub struct Packages {
     pub unattended: Option<String>,
     /// Set if no server of the sources can be reached.
     pub unreachable: Option<Unreachable>,
+    /// The files of dpkg that a power cut has damaged.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<String>,
 }
 
 impl Packages {
@@ -35,9 +39,20 @@ impl Packages {
             missing_keys: keys.filter(is_missing).map(str::to_owned).collect(),
             sources,
             unattended: unattended(host),
+            damaged: damaged(host),
             unreachable: reach::of_sources(host, None),
         }
     }
+}
+
+/// dpkg refuses all work if one of these files has zeros, or does not end with a whole line.
+fn damaged(host: &Host) -> Vec<String> {
+    let lists = names_in(host, "/var/lib/dpkg/info").into_iter().filter(|name| name.ends_with(".list"));
+    let files = lists
+        .map(|name| format!("/var/lib/dpkg/info/{name}"))
+        .chain(["/var/lib/dpkg/statoverride".to_owned()]);
+    let is_damaged = |bytes: Vec<u8>| bytes.contains(&0) || bytes.last().is_some_and(|last| *last != b'\n');
+    files.filter(|file| std::fs::read(host.path(file)).is_ok_and(is_damaged)).collect()
 }
 
 /// The command that shows that unattended-upgrades runs. None if it does not run. apt-config reads the files of

@@ -51,3 +51,8 @@ pub(crate) fn forbid_fragments(socket: &UdpSocket, to: IpAddr) -> io::Result<()>
     }
     Ok(())
 }
+
+/// Moves this thread, and those that it starts later, to a network namespace.
+pub(crate) fn enter_network(namespace: &File) -> io::Result<()> {
+    Ok(nix::sched::setns(namespace, nix::sched::CloneFlags::CLONE_NEWNET)?)
+}

@@ -42,3 +42,7 @@ pub(crate) fn forbid_fragments(_: &UdpSocket, _: IpAddr) -> io::Result<()> {
 fn needs_linux<T>() -> io::Result<T> {
     Err(io::Error::new(ErrorKind::Unsupported, "skep's agent needs Linux"))
 }
+
+pub(crate) fn enter_network(_: &File) -> io::Result<()> {
+    Err(ErrorKind::Unsupported.into())
+}

@@ -11,11 +11,17 @@ pub(super) enum Cause {
     MissingKey,
     Clock,
     DiskFull,
+    /// dpkg cannot read the list of the files of a package.
+    FileList,
+    /// dpkg cannot read its file with the owners and modes that were chosen by hand.
+    Overrides,
 }
 
 impl Cause {
     pub(super) fn of(words: &str) -> Option<Self> {
-        const SIGNS: [(&str, Cause); 8] = [
+        const SIGNS: [(&str, Cause); 10] = [
+            ("files list file for package", Cause::FileList),
+            ("statoverride file", Cause::Overrides),
             ("Conflicting values set for option Signed-By", Cause::TwoKeys),
             ("The list of sources could not be read", Cause::MalformedSource),
             ("No space left on device", Cause::DiskFull),
@@ -41,6 +47,13 @@ impl Cause {
             }
             Self::MalformedSource => "correct or remove the entry that apt names",
             Self::MissingKey => "download the key of that source again, or remove the source",
+            Self::FileList => {
+                "dpkg's list of that package is damaged: on the host, remove /var/lib/dpkg/info/PACKAGE.list and run \
+     `apt-get install --reinstall PACKAGE`"
+            }
+            Self::Overrides => {
+                "/var/lib/dpkg/statoverride on the host is damaged: take out the lines that dpkg cannot read"
+            }
             Self::Clock => "set the clock of the host: `timedatectl set-ntp true`",
             Self::DiskFull => "make room on the host: `apt-get clean`; `df -h` shows what is full",
         }

@@ -87,7 +87,13 @@ pub(crate) fn trouble<'u>(host: &Host, uris: impl IntoIterator<Item = &'u str>) 
         return None;
     }
     let mut trouble = tried.into_iter().find_map(Result::err)?;
-    if let Some(help) = proxy::dropped(host).filter(|_| proxies.is_empty()) {
+    if uris.iter().all(|uri| proxies.way_to(uri) != *uri) {
+        trouble.help = "that is apt's proxy: start it, or take it out of `engine.proxy` or of the file that \
+                    `grep -ri proxy /etc/apt` names on the host"
+            .to_owned();
+    } else if proxies.is_empty()
+        && let Some(help) = proxy::dropped(host)
+    {
         trouble.help = help;
     }
     Some(trouble)

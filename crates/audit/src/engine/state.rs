@@ -8,6 +8,7 @@ use skep_agent::facts::engine::setup::SNAP_UNIT;
 use skep_agent::facts::inspection::engine::Line;
 use skep_agent::resource::{Key, Kind, mount, unit};
 use skep_plan::plan::{nothing_to_keep, obstacles};
+use skep_plan::rules::restarts;
 
 use super::{INFO, UNIT, is_installed};
 use crate::{Check, Family, Finding, InspectedHost};
@@ -22,7 +23,8 @@ pub(crate) const ENGINE: Check = Check {
         `keep`. A stopped engine is an error if its last start failed, or if its data contain the state of a \
         swarm, whose tasks are then missing on this node. Otherwise it is a note. If the engine runs but \
         does not answer, the result is unknown: skep cannot say anything about its swarm. An engine that was \
-        installed as a snap is an error, because skep does not create a swarm with it. `journalctl -u \
+        installed as a snap is an error, because skep does not create a swarm with it. One that still runs a \
+        program which a package has replaced is a warning. `journalctl -u \
         docker` shows the messages of the engine.",
     examine: |case| case.each(|subject| [engine(subject)]),
 };
@@ -38,6 +40,9 @@ fn engine(subject: &InspectedHost<'_>) -> Finding {
         return Finding::error(format!("the host {}", problem.message))
             .seen(SNAP_UNIT, "is there")
             .remedy(problem.help);
+    }
+    if let Some(finding) = restarts::outdated_engine(name, subject.host) {
+        return finding.seen("/proc/PID/exe of dockerd", "ends in (deleted)");
     }
     match &subject.facts().engine {
         Engine::Running(running) => Finding::ok(format!("Docker {} answers", running.version))

@@ -5,6 +5,7 @@ use skep_base::subnets::Purpose;
 use skep_inventory::model::Swarm;
 use skep_plan::cluster::advertise;
 use skep_plan::rules::pools;
+use skep_stack::networks::too_full;
 
 use super::super::engine::addresses;
 use super::super::network::neighbour;
@@ -20,14 +21,21 @@ pub(crate) const POOL: Check = Check {
     explanation: "Each overlay network gets a part of the swarm's address pool: 10.0.0.0/8, unless \
         `swarm.address_pool` says otherwise. The pool is fixed when the swarm is created. A container cannot \
         reach a machine whose address lies in its own overlay network. It is an error if the first overlay \
-        network (that of `ingress`) overlaps the nodes' own network, because published ports fail at once. \
+        network (that of `ingress`) overlaps the nodes' own network, because published ports fail at once, \
+        and if `default-address-pools` of an engine overlaps its first 256 networks. \
         It is a warning if a node is elsewhere in the pool, because a later network will hide it. It is also \
         a warning if a router, a name server, or another network that a node has a route to lies in one of \
-        the first 256 networks, or if there is room for fewer than 16 networks. The check uses the pool of \
+        the first 256 networks, or if there is room for fewer than 16 networks, or if a network has too few \
+        addresses for its tasks. The check uses the pool of \
         the swarm, or the one that the inventory wants for a new swarm. It reads the addresses of all nodes, \
         and the routes and name servers of each host.",
-    examine: pool,
+    examine: |case| [pool(case), full_networks(case)].concat(),
 };
+
+fn full_networks(case: &CheckInput<'_>) -> Vec<Finding> {
+    let Some(swarm) = case.swarm() else { return Vec::new() };
+    swarm.networks.iter().filter_map(|network| too_full(network, swarm.specs(), &swarm.members)).collect()
+}
 
 fn pool(case: &CheckInput<'_>) -> Vec<Finding> {
     let ours = case.view.membership().ours.as_ref();
@@ -51,6 +59,9 @@ fn pool(case: &CheckInput<'_>) -> Vec<Finding> {
     let list = list.join(", ");
     let seen = |finding: Finding| finding.seen(&place, format!("address pool {list}, subnets of /{size}"));
     let help = || help(case, ours.is_some());
+    if let Some(finding) = pools::shared_with_swarm(case.view) {
+        return vec![seen(finding)];
+    }
     let mut inside = addresses(case);
     inside.retain(|(_, ip)| pools.iter().any(|pool| pool.contains(ip)));
     if let Some((_, ip)) = inside.first() {

@@ -2,6 +2,7 @@
 
 use skep_plan::cluster::advertise;
 use skep_plan::plan::underlay;
+use skep_plan::rules::source_address;
 
 use crate::{Check, Family, Finding, InspectedHost, Severity};
 
@@ -12,7 +13,8 @@ pub(crate) const UNDERLAY: Check = Check {
     explanation: "Engines before 25.0 send the packets of overlay networks only over IPv4. If such a node \
         advertises an IPv6 address, it is ready, but its containers cannot reach those of other nodes. This \
         is an error for a member, and a warning for a host that has not joined yet. The address is fixed \
-        when a node joins. The check reads the addresses of the host, the one that its engine advertises, \
+        when a node joins. The same holds for a node with two addresses in one network, if it \
+        advertises one and its route sends from the other. The check reads the addresses of the host, the one that its engine advertises, \
         and the version of the engine.",
     examine: |case| case.each(judge),
 };
@@ -20,7 +22,9 @@ pub(crate) const UNDERLAY: Check = Check {
 fn judge(subject: &InspectedHost<'_>) -> Option<Finding> {
     let address = advertise::current(subject.node, subject.facts()).ok()?.addr();
     let member = subject.host.engine().filter(|running| !running.swarm.node_id.is_empty());
-    let Some(finding) = underlay::finding(subject.inventory, subject.node, subject.host, address) else {
+    let found = underlay::finding(subject.inventory, subject.node, subject.host, address)
+        .or_else(|| source_address::finding(subject.inventory, subject.node, subject.host));
+    let Some(finding) = found else {
         return member.map(|_| Finding::ok(format!("overlay networks use {address}")));
     };
     let severity = if member.is_some() { Severity::Error } else { Severity::Warning };

@@ -45,8 +45,12 @@ pub enum UpdateState {
 }
 
 impl UpdateState {
-    fn read(word: &str) -> Self {
-        match word {
+    fn of(service: &Value) -> Self {
+        // Nothing updates the tasks of a job, so the state that its rollback has set never changes again.
+        if Spec::of(&service["Spec"]).is_job() {
+            return Self::None;
+        }
+        match text(&service["UpdateStatus"]["State"]) {
             "updating" => Self::Updating,
             "paused" => Self::Paused,
             "completed" => Self::Completed,
@@ -91,7 +95,7 @@ impl From<Value> for Service {
             version: super::version(&json),
             created: time(&json["CreatedAt"]),
             updated: time(&json["UpdatedAt"]),
-            update: UpdateState::read(text(&json["UpdateStatus"]["State"])),
+            update: UpdateState::of(&json),
             update_began: text(&json["UpdateStatus"]["StartedAt"]).parse().ok(),
             job_run: super::job_run(&json["JobStatus"]),
             json: Arc::new(json),

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Mount, Port, Template, duration};
 use crate::json::{items, text, texts};
-use crate::{IMAGE, Labels, Platform};
+use crate::{IMAGE, Labels, Platform, Resources, resources};
 
 /// The specification of a service. The default one is empty, and allows every node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, RefCast)]
@@ -141,9 +141,9 @@ impl Spec {
         &self.json["TaskTemplate"]["Placement"]
     }
 
-    /// The memory that each task reserves, in bytes.
-    pub fn reserved_memory(&self) -> u64 {
-        self.json["TaskTemplate"]["Resources"]["Reservations"]["MemoryBytes"].as_u64().unwrap_or_default()
+    /// What each task reserves.
+    pub fn reservations(&self) -> Resources<'_> {
+        resources::read(&self.json["TaskTemplate"]["Resources"]["Reservations"])
     }
 
     /// Its mounts.
@@ -154,6 +154,11 @@ impl Spec {
     /// The ports that it publishes.
     pub fn ports(&self) -> impl Iterator<Item = Port<'_>> {
         Port::all(&self.json["EndpointSpec"])
+    }
+
+    /// Whether it has an address of its own in each network, in addition to those of its tasks.
+    pub fn has_virtual_address(&self) -> bool {
+        self.json["EndpointSpec"]["Mode"] != "dnsrr"
     }
 
     /// Whether both are reached in exactly the same way.

@@ -45,6 +45,14 @@ states! {
     }
 }
 
+/// Whether a message of an engine says that it cannot get an image. From 29.7 on, it reports the failed pull instead of
+/// "No such image".
+pub fn names_missing_image(message: &str) -> bool {
+    const SIGNS: [&str; 4] =
+        ["No such image", "failed to resolve reference", "pull access denied", "manifest unknown"];
+    SIGNS.iter().any(|sign| message.contains(sign))
+}
+
 /// An item of `/tasks`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Task {
@@ -158,10 +166,31 @@ impl Task {
         matches!(self.desired_state, Ready | Running | Complete) && !self.has_ended()
     }
 
+    /// Whether it waits until the delay of its restart is over. A drain does not move it before that.
+    pub fn is_delayed(&self) -> bool {
+        self.desired_state == TaskState::Ready && !self.has_ended()
+    }
+
     /// Whether its node has begun with it, and it has not ended. A task that is only assigned is removed at once.
     pub fn is_at_work(&self) -> bool {
         use TaskState::{Preparing, Ready, Running, Starting};
-        matches!(self.state, Preparing | Ready | Starting | Running)
+        matches!(self.state, Preparing | Ready | Starting | Running) && !self.is_delayed()
+    }
+
+    /// Whether its engine has ended it. An engine reports 255 after a reboot, and 143 for a container that it has stopped
+    /// with itself.
+    pub fn has_ended_with_engine(&self) -> bool {
+        matches!(self.exit_code, Some(255 | 143)) && !self.error_has("unhealthy")
+    }
+
+    /// Whether it was killed, as after it has ignored the signal to stop.
+    pub fn was_killed(&self) -> bool {
+        self.exit_code == Some(137) && !self.error_has("unhealthy")
+    }
+
+    /// Whether its node could not get its image.
+    pub fn lacks_image(&self) -> bool {
+        self.error().is_some_and(names_missing_image)
     }
 
     /// Whether the scheduler has found no node for it.

@@ -59,10 +59,14 @@ impl<'a> Template<'a> {
         !["none", "on-failure"].contains(&text(&self.0["RestartPolicy"]["Condition"]))
     }
 
+    /// Whether no task gets a successor, not even after a drain.
+    pub fn never_restarts(self) -> bool {
+        self.0["RestartPolicy"]["Condition"] == "none"
+    }
+
     /// Whether a task that fails may get none.
     pub fn has_limited_restarts(self) -> bool {
-        let policy = &self.0["RestartPolicy"];
-        policy["Condition"] == "none" || policy["MaxAttempts"].as_u64() > Some(0)
+        self.never_restarts() || self.0["RestartPolicy"]["MaxAttempts"].as_u64() > Some(0)
     }
 
     /// The pause before each restart.

@@ -4,10 +4,10 @@ use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Effect, boot};
 use skep_plan::plan::Exclusion::{self, ControllerHook, Managers, Restart, Swarm};
 use skep_plan::plan::swarm::SwarmAction::{Drain, Init, Undrain};
-use skep_plan::plan::{Action, Step};
+use skep_plan::plan::{Action, Step, Turn};
 
 /// The sorts of steps that are no longer done on any node after this one has failed, each with the reason.
-pub(super) fn held_back_by(Step { node, action }: &Step) -> Vec<(Exclusion, Fault)> {
+pub(super) fn held_back_by(Step { node, action }: &Step, turn: &Turn) -> Vec<(Exclusion, Fault)> {
     let culprit = if matches!(action, Action::Local(_)) { "the hook" } else { &node.0 };
     let help = format!("repair {culprit} first, then run the same command again");
     let mut held = Vec::new();
@@ -32,7 +32,7 @@ pub(super) fn held_back_by(Step { node, action }: &Step) -> Vec<(Exclusion, Faul
         }
         Action::Swarm(Init { .. }) => hold(&[Managers, Swarm], format!("{node} did not make the swarm")),
         Action::Swarm(Drain { .. }) => hold(&[Restart], keeps_running("could not be drained")),
-        Action::Swarm(Undrain { .. }) => hold(&[Restart], keeps_running("did not come back into the swarm")),
+        Action::Swarm(Undrain { .. }) => hold(&[Restart], keeps_running("is not back with all tasks")),
         Action::Swarm(_) if action.exclusion() == Managers => {
             hold(&[Managers], format!("the change of {node}'s role failed, so the managers stay as they are"))
         }
@@ -41,6 +41,12 @@ pub(super) fn held_back_by(Step { node, action }: &Step) -> Vec<(Exclusion, Faul
         }
         Action::Local(hook) => {
             hold(&[ControllerHook], format!("the hook {} on this computer failed", hook.id.name))
+        }
+        // The same package may do more harm on a node that restarts afterwards.
+        Action::Change(Change::Packages(change))
+            if turn.drained || change.repair || !change.before.is_empty() =>
+        {
+            hold(&[Restart], keeps_running("could not upgrade its packages"))
         }
         _ => {}
     }

@@ -66,5 +66,5 @@ async fn boot_id(session: &HostSession) -> Result<String, SessionError> {
 fn not_rebooted(node: &NodeName) -> Fault {
     let seconds = GOING_DOWN.as_secs();
     Fault::new(node, format!("has not rebooted {seconds} s after the command"))
-        .help("run `systemctl list-jobs` on the host to see why, then run `skep up --reboot` again")
+        .help("run `systemctl list-jobs` on the host to see why, then run the same command again")
 }

@@ -2,6 +2,7 @@
 
 pub mod adapters;
 pub mod change;
+pub(super) mod compare;
 mod deploy;
 mod images;
 mod logs;

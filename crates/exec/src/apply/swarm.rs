@@ -41,8 +41,8 @@ pub(super) struct SwarmExecutor<'a> {
     pub(super) ours: Mutex<Option<String>>,
     /// The managers of our swarm that have a session here.
     pub(super) managers: Mutex<BTreeSet<NodeName>>,
-    /// For each drained node, how many tasks of each service ran before.
-    running: Mutex<BTreeMap<NodeName, skep_engine::Running>>,
+    /// The nodes that this plan has drained for their turn, and has not made available again.
+    drained: Mutex<BTreeSet<NodeName>>,
     /// Nodes that are no longer managers. They may take a while to notice.
     pub(super) demoted: Mutex<BTreeSet<NodeName>>,
     /// The addresses that these nodes advertise.
@@ -58,11 +58,16 @@ impl<'a> SwarmExecutor<'a> {
             engines: Mutex::default(),
             ours: Mutex::new(ours),
             managers: Mutex::new(managers),
-            running: Mutex::default(),
+            drained: Mutex::default(),
             demoted: Mutex::default(),
             addresses: Mutex::default(),
             unlock_key: Mutex::default(),
         }
+    }
+
+    /// Whether there is a swarm to ask.
+    pub(super) async fn is_known(&self) -> bool {
+        self.ours.lock().await.is_some()
     }
 
     /// The engine of a node. All requests to it share one connection, which is opened again if it breaks.

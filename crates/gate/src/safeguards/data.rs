@@ -59,9 +59,12 @@ impl<'a> SingleTask<'a> {
 
     /// Whether a volume or folder has files at its home. If that was not read, each one that the service writes to counts.
     pub(super) fn has_files(&self, name: &String) -> bool {
+        let swarm = self.input.swarm;
+        // A node only looks into the folders of running tasks.
+        let runs = swarm.service(&self.one.service).is_some_and(|service| !swarm.runs_on(service).is_empty());
         match self.home.as_ref().and_then(|home| self.input.facts.files.get(home)) {
-            Some(files) => files.filled.contains(name),
-            None => self.input.layout.local_data(self.before).contains(name),
+            Some(files) if runs || !is_folder(name) => files.filled.contains(name),
+            _ => self.input.layout.local_data(self.before).contains(name),
         }
     }
 

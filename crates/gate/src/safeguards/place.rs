@@ -8,25 +8,40 @@ use std::time::Duration;
 
 use skep_base::words::list;
 use skep_docker::{NODE_LABEL, Spec};
+use skep_plan::cluster::Finding;
 use skep_plan::plan::task_effect::{Absence, Interruption};
 use skep_stack::health::is_shut_down;
-use skep_stack::placement::{Unfit, required_label, unfit};
+use skep_stack::placement::{Unfit, may_start_on, required_label, unfit};
 use skep_stack::plan::advice;
+use skep_stack::room::{NoRoom, lacks_room, tasks_on};
 use skep_stack::slow_stop::risky_grace;
 use skep_stack::{networks, pins};
 
 use super::data::how_to_move;
 use crate::forecast::{Cause, Disruption, Forecast, Nodes, places};
+use crate::promises::Fate;
 use crate::{GateInput, Verdict};
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     for one in forecast.with_stopping_tasks() {
-        let (what, downtime) = fate(input, forecast, one, verdict);
+        let (mut what, downtime) = fate(input, forecast, one, verdict);
+        let promise = promise(one, &downtime);
+        if promise == Fate::Replaced && needs_a_restart(one) {
+            what += "; skep restarts it if the swarm does not";
+        }
+        verdict.expected.fates.insert(one.service.clone(), promise);
+        if !one.new_nodes().is_empty() {
+            verdict.expected.may_move.insert(one.service.clone());
+        }
         verdict.table.push(Interruption {
             service: one.service.clone(),
             what,
             downtime: downtime.to_string(),
         });
+    }
+    for one in forecast.with_stopping_tasks() {
+        verdict.refusals.extend(blocked_by_its_old_task(input, one));
+        verdict.warnings.extend(killed_early(input, one));
     }
     verdict.table.sort_by(|one, other| one.service.cmp(&other.service));
     // No task finds a place in a network that the next engines cannot allocate.
@@ -35,8 +50,28 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     }
 }
 
+fn promise(one: &Disruption, downtime: &Downtime) -> Fate {
+    match downtime {
+        Downtime::ForGood | Downtime::UntilItsReplacementRuns => Fate::NotCompared,
+        Downtime::UntilStart | Downtime::UntilActivated(_) | Downtime::UntilFixed => Fate::Waits,
+        _ if one.no_room.is_some() => Fate::Fewer,
+        _ => Fate::Replaced,
+    }
+}
+
+/// A drain and a restart of an engine go through the restart policy, like a crash. An update does not.
+fn needs_a_restart(one: &Disruption) -> bool {
+    let Some(template) = one.before.as_ref().map(Spec::template) else { return false };
+    match one.cause {
+        Cause::Specification => false,
+        Cause::Node(Absence::Step) => template.has_limited_restarts() || !template.restarts_after_success(),
+        Cause::Node(_) | Cause::Constraint | Cause::Data => template.has_limited_restarts(),
+    }
+}
+
 /// Corrects the row of a service, if a later safeguard finds that none of its nodes can start it.
 pub(super) fn note_as_down(verdict: &mut Verdict, service: &str, cause: &str) {
+    verdict.expected.fates.insert(service.to_owned(), Fate::Waits);
     for row in verdict.table.iter_mut().filter(|row| row.service == service) {
         row.what = format!("stays down: {cause}");
         row.downtime = Downtime::UntilFixed.to_string();
@@ -49,6 +84,7 @@ enum Downtime {
     AtMostAMoment,
     AMoment,
     UntilItsTaskHasEnded(Duration),
+    UntilHealthy,
     UntilItsDataAreThere,
     UntilItsReplacementRuns,
     PartOfThisRun,
@@ -80,6 +116,9 @@ fn fate(
     if one.ends_on.is_empty() {
         return stays_down(input, forecast, one, next, verdict);
     }
+    if let Some(no_room) = &one.no_room {
+        return (format!("runs with fewer tasks: {no_room}"), Downtime::None);
+    }
     if one.leaves_all_its_nodes() {
         verdict.moved.insert(one.service.clone());
     }
@@ -91,8 +130,54 @@ fn fate(
     // The next task waits for one that is slow to stop.
     match (downtime, one.before.as_ref().and_then(risky_grace)) {
         (Downtime::AMoment, Some(grace)) => (what, Downtime::UntilItsTaskHasEnded(grace)),
+        (Downtime::AMoment, None) if next.template().has_health_check() => (what, Downtime::UntilHealthy),
         (downtime, _) => (what, downtime),
     }
+}
+
+/// With `start-first`, the old task keeps what it has reserved until the new one runs. Such an update would never end.
+fn blocked_by_its_old_task(input: &GateInput<'_>, one: &Disruption) -> Option<Finding> {
+    let next = one.next.as_ref().filter(|next| next.updates_start_first())?;
+    if one.cause != Cause::Specification || one.before.as_ref()?.template() == next.template() {
+        return None;
+    }
+    let mut resource = None;
+    for member in may_start_on(next, &input.swarm.members) {
+        let Some(NoRoom::Reserved(name)) = lacks_room(next, member, &tasks_on(member, input.swarm)) else {
+            return None;
+        };
+        resource = Some(name);
+    }
+    let message = format!(
+        "{} starts its new task first, but no node has the {} for it beside the old one",
+        one.service, resource?
+    );
+    Some(advice(message, "write `order: stop-first` under its `update_config`, or lower its `reservations`"))
+}
+
+/// An engine that stops does not know the grace period of a task.
+fn killed_early(input: &GateInput<'_>, one: &Disruption) -> Option<Finding> {
+    const ENGINE_WAITS: Duration = Duration::from_secs(10);
+    let spec = one.before.as_ref()?;
+    let grace = spec.template().stop_grace_period()?;
+    if one.cause != Cause::Node(Absence::Step)
+        || grace <= ENGINE_WAITS
+        || input.layout.local_data(spec).is_empty()
+    {
+        return None;
+    }
+    let node = one.stops_on.first()?;
+    let message = format!(
+        "{} may take {} s to stop, but the engine of {node} kills it after 10 s",
+        one.service,
+        grace.as_secs()
+    );
+    Some(advice(
+        message,
+        format!(
+            "to give it that time, run `skep node drain {node}` first, and `skep node activate {node}` afterwards"
+        ),
+    ))
 }
 
 fn after_its_data(one: &Disruption) -> (String, Downtime) {
@@ -146,7 +231,8 @@ fn stays_down(
         return ("stops".to_owned(), Downtime::UntilStart);
     }
     if one.cause == Cause::Node(Absence::UntilActivated) {
-        return (format!("waits until {home} is back"), Downtime::UntilActivated(home.to_owned()));
+        let why = one.no_room.as_ref().map(|no_room| format!(": {no_room}")).unwrap_or_default();
+        return (format!("waits until {home} is back{why}"), Downtime::UntilActivated(home.to_owned()));
     }
     let (cause, help) = why_no_place(input, forecast, one, next, home);
     let finding = advice(format!("{} stays down: {cause}", one.service), help);
@@ -166,6 +252,9 @@ fn why_no_place(
     next: &Spec,
     home: &str,
 ) -> (String, String) {
+    if let Some(no_room) = &one.no_room {
+        return (no_room.to_string(), no_room.help().to_owned());
+    }
     let unpinned = pins::unpinned(next);
     match unfit(&unpinned, &forecast.members) {
         Some(Unfit::Constraint(text)) => return unmet(&text),
@@ -230,6 +319,7 @@ impl fmt::Display for Downtime {
             Self::UntilItsTaskHasEnded(grace) => {
                 write!(f, "until its task has ended, at most {} s", grace.as_secs())
             }
+            Self::UntilHealthy => write!(f, "until its new task is healthy"),
             Self::UntilItsDataAreThere => write!(f, "until its data are there"),
             Self::UntilItsReplacementRuns => write!(f, "until that one runs"),
             Self::PartOfThisRun => write!(f, "a part of this run"),

@@ -29,6 +29,11 @@ impl NewAddress {
             return None;
         }
         let new = match advertise::choose(node, network) {
+            // An interface that is down has no address. A node that leaves the swarm for that may be unable to join again.
+            Err(finding) if node.advertise == Some(old) => Err(format!(
+                "if {old} belongs to a VPN or another interface that is down, bring that up, and the node heals by itself; otherwise: {}",
+                finding.help()
+            )),
             Ok(new) if is_in_inventory && node.advertise.is_none() => {
                 Err(format!("write `address: {}` to {} in the inventory", new.addr(), node.name))
             }

@@ -162,7 +162,9 @@ fn add_packages(
         refuse_downgrade(&versions, &found)?;
     }
     part.repository = repository;
-    part.kept = engine.hold.map(|held| kept(held, source, &install, texts).into()).unwrap_or_default();
+    // A hold that skep has made ends with the key that has asked for it.
+    let hold = engine.hold.or(host.text(NOT_UNATTENDED).map(|_| false));
+    part.kept = hold.map(|held| kept(held, source, &install, texts).into()).unwrap_or_default();
     part.packages = Some(packages::Desired {
         install: owned(&install),
         versions,

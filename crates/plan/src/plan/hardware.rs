@@ -6,6 +6,7 @@ use skep_agent::devices::ONE_WRITER;
 use skep_agent::facts::hardware::DiskState;
 use skep_agent::resource::disk::probe::Block;
 use skep_agent::resource::mount::unit_name;
+use skep_agent::resource::packages;
 use skep_agent::resource::{Change, Key, Observed, Problem, Resource, containerd_root, disk, dropin};
 use skep_inventory::hardware::Disk;
 use skep_inventory::model::{Inventory, Node, NodeName};
@@ -30,7 +31,28 @@ pub(super) fn keys(inventory: &Inventory, node: &NodeName) -> Vec<Key> {
     let root = containerd_folder(inventory, node).map(|_| Key::ContainerdRoot(()));
     // Only whether they exist counts.
     let devices = inventory.hardware(node).devices.values().cloned().map(Key::Directory);
-    disks.chain(dropins).chain(root).chain(devices).chain([Key::Devices(())]).collect()
+    let tools = inventory.hardware(node).disks.values().filter_map(|disk| Some(mkfs(disk)?.key()));
+    disks.chain(tools).chain(dropins).chain(root).chain(devices).chain([Key::Devices(())]).collect()
+}
+
+/// The package that formats a disk. None if it is never formatted.
+fn mkfs(disk: &Disk) -> Option<Resource> {
+    let install = [disk.format?.package().to_owned()].into();
+    Some(Resource::Packages(packages::Desired {
+        install,
+        leave_repair: true,
+        ..packages::Desired::default()
+    }))
+}
+
+/// Installs that package before a step that formats a disk.
+fn missing_mkfs(view: &ClusterView<'_>, node: &NodeName, host: &Host, change: &Change) -> Option<Change> {
+    let Change::Disk(disk::Change { desired: disk::Desired { key, format: Some(_), .. }, .. }) = change
+    else {
+        return None;
+    };
+    let package = mkfs(view.inventory.hardware(node).disks.get(&key.at)?)?;
+    package.diff(host.observed.get(&package.key())?.as_ref().ok()?).ok()?
 }
 
 fn key(at: &Path, disk: &Disk) -> disk::Key {
@@ -78,6 +100,9 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
                 }
                 Ok(Some(change)) => {
                     draft.plan.warn(taken_away(name, &change));
+                    if let Some(package) = missing_mkfs(view, name, host, &change) {
+                        draft.add(PhaseName::Hardware, name, Action::Change(package));
+                    }
                     draft.add(PhaseName::Hardware, name, Action::Change(change));
                 }
                 Err(Problem { message, mut help }) => {

@@ -182,7 +182,11 @@ pub(super) fn may_be_away(node: &NodeName, why: Absence, membership: &Membership
         NodeStanding::Member { ready: true, .. } => costs_quorum(node, membership, not),
         _ => {
             let message = format!("{node}{not}: skep cannot tell whether the swarm works without it");
-            Some(Finding::of(node, message, "fix what `skep status` reports, then run `skep up` again"))
+            Some(Finding::of(
+                node,
+                message,
+                "fix what `skep status` reports, then run the same command again",
+            ))
         }
     };
     let may = finding.as_ref().is_none_or(|finding| finding.severity != Severity::Error);
@@ -200,6 +204,6 @@ fn costs_quorum(node: &NodeName, membership: &Membership, not: &str) -> Option<F
         let message = format!(
             "{node}{not}: {reachable} of {total} managers answer, and {needed} are needed without it"
         );
-        Finding::of(node, message, "bring the other managers back, then run `skep up` again")
+        Finding::of(node, message, "bring the other managers back, then run the same command again")
     })
 }

@@ -17,7 +17,7 @@ use crate::cluster::twins::Identity;
 use crate::cluster::{ClusterView, Finding, Severity, open_hosts};
 use crate::plan::swarm::{old_inventory, steps};
 use crate::plan::{Action, PhaseName, Plan, Step};
-use crate::rules::{architecture, kernel, moved, pools};
+use crate::rules::{architecture, kernel, moved, pools, source_address};
 
 /// What makes a plan, in this order. Each pass sees the steps of those before it.
 const PASSES: &[fn(&ClusterView<'_>, &mut Draft)] = &[
@@ -46,6 +46,7 @@ const WARNINGS: &[fn(&ClusterView<'_>) -> Vec<Finding>] = &[
     moved::warnings,
     shares::warnings,
     pools::warnings,
+    source_address::findings,
     hardware::warnings,
     |view| Identity::HostKey.findings(view).collect(),
     clones::cut_short,
@@ -70,6 +71,7 @@ pub fn make(view: &ClusterView<'_>) -> Plan {
 
 fn refuse_unfit_hosts(view: &ClusterView<'_>, draft: &mut Draft) {
     draft.plan.refusals.extend(validate::refusals(view));
+    draft.plan.refusals.extend(pools::refusal(view));
 }
 
 fn warn(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {

@@ -162,8 +162,11 @@ pub fn on_nodes(files: &[Placed], local: &Path) -> Option<(PathBuf, Option<Strin
             .find_map(|placed| Some((placed, local.strip_prefix(whole(&placed.from)).ok()?.to_owned())))
     };
     // A link inside a placed folder counts as a part of it, wherever it leads.
-    let (placed, below) =
-        find(absolute).filter(|(_, below)| !below.starts_with("..")).or_else(|| find(real))?;
+    let inside = find(absolute).filter(|(_, below)| !below.starts_with(".."));
+    // A stack may also bind the path on the nodes.
+    let as_placed =
+        || files.iter().find_map(|placed| Some((placed, local.strip_prefix(&placed.to).ok()?.to_owned())));
+    let (placed, below) = inside.or_else(|| find(real)).or_else(as_placed)?;
     let below = below.to_string_lossy().into_owned();
     let concerns = |file: &&LocalFile| {
         below == WHOLE || file.name == below || file.name.starts_with(&format!("{below}/"))
@@ -260,5 +263,6 @@ mod tests {
         assert_eq!(one.0, Path::new("/srv/site/a"));
         assert_ne!(one.1, other.1);
         assert_eq!(at("/home/me/sites"), None);
+        assert_eq!(at("/srv/site/a").unwrap(), one);
     }
 }

@@ -140,7 +140,7 @@ fn turn(node: &Node, host: &Host, due: &Due, membership: &Membership) -> Vec<Ste
 fn put_off(view: &ClusterView<'_>, due: &BTreeMap<NodeName, Due>) -> Vec<Finding> {
     let help = match view.inventory.boot.reboot {
         RebootPolicy::Never => {
-            "reboot them one manager at a time; with `boot: {reboot: auto}` in the inventory, skep does it"
+            "`skep node reboot NODE…` reboots them in turn; with `boot: {reboot: auto}` in the inventory, skep does it"
         }
         RebootPolicy::Ask | RebootPolicy::Auto => {
             "`skep up --reboot` drains and reboots them, one node after another"

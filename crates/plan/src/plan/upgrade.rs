@@ -2,13 +2,14 @@
 
 pub mod known;
 pub mod offers;
+mod sick;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use known::{Uses, judge, release};
 use offers::{Offers, Update};
 use skep_agent::facts::Engine;
-use skep_agent::resource::{Change, packages, reboot};
+use skep_agent::resource::{Change, daemon, packages, reboot};
 use skep_inventory::model::{EngineSource, NodeName, RebootPolicy};
 
 use super::draft::{Draft, keep_to_limit};
@@ -63,6 +64,7 @@ pub fn upgrade(view: &ClusterView<'_>, found: &UpgradeFacts, scope: Scope) -> Pl
     let mut draft = Draft::default();
     let Draft { phases, plan } = &mut draft;
     let mut waiting = Vec::new();
+    let sick = sick::nodes(view);
     for (name, offers) in &found.offers {
         let Some(host) = view.hosts.get(name).filter(|_| view.choices.includes(name)) else { continue };
         if let Some(trouble) = &offers.trouble {
@@ -71,16 +73,26 @@ pub fn upgrade(view: &ClusterView<'_>, found: &UpgradeFacts, scope: Scope) -> Pl
             );
             plan.warn([Finding::of(name, message, format!("run `apt-get update` on {name}"))]);
         }
+        if let Some(refusal) = next_release(name, offers) {
+            plan.refusals.push(refusal);
+            continue;
+        }
         let updates = updates(view, offers, scope);
         let unfinished = unfinished(host);
+        let is_outdated = scope != Scope::System && host.facts.engine_setup.is_outdated;
         if updates.is_empty() && unfinished.is_none() {
+            if is_outdated {
+                let restart = Step::change(name, Change::Daemon(daemon::Change::restart()));
+                phases.entry(PhaseName::Engine).or_default().push(restart);
+            }
             continue;
         }
         let touched = || updates.keys().chain(unfinished.unwrap_or_default());
-        let stops = touched().any(|package| STOPPING.contains(&package.as_str()));
+        let is_sick = sick.contains(name);
+        let stops = is_outdated || is_sick || touched().any(|package| STOPPING.contains(&package.as_str()));
         let reboots = touched().any(|package| REBOOTING.iter().any(|start| package.starts_with(start)));
         let is_running = matches!(host.facts.engine, Engine::Running(_) | Engine::Silent { .. });
-        let mut steps = vec![change(&updates, unfinished.is_some(), stops && is_running)];
+        let mut steps = vec![change(&updates, unfinished.is_some(), stops && (is_running || is_sick))];
         if reboots && is_this_computer(view, name) {
             plan.warn([left_to_user(name, REBOOT_FOR)]);
         } else if reboots && view.inventory.boot.reboot == RebootPolicy::Never {
@@ -95,16 +107,39 @@ pub fn upgrade(view: &ClusterView<'_>, found: &UpgradeFacts, scope: Scope) -> Pl
     judge_engines(view, found, scope, plan);
     if !waiting.is_empty() {
         let message = format!("{} must be rebooted afterwards: `boot.reboot` is `never`", join(&waiting));
-        plan.warn([Finding::new(&waiting, message, "reboot one manager at a time")]);
+        plan.warn([Finding::new(
+            &waiting,
+            message,
+            format!(
+                "run `skep node reboot {}`",
+                Vec::from_iter(waiting.iter().map(|name| &*name.0)).join(" ")
+            ),
+        )]);
     }
-    if phases.contains_key(&PhaseName::Engine) {
-        in_turn::arrange(view, &mut draft);
+    if let Some(steps) = phases.remove(&PhaseName::Engine) {
+        plan.refusals.extend(sick::refusals(&sick, &steps));
+        let turns = in_turn::in_turn(view, &BTreeSet::new(), steps, plan);
+        // If the step of a sick node fails, no other engine is stopped.
+        let (first, others): (Vec<_>, Vec<_>) = turns.into_iter().partition(|step| sick.contains(&step.node));
+        phases.insert(PhaseName::Engine, [first, others].concat());
     }
     keep_to_limit(view, &mut draft);
     if !draft.plan.refusals.is_empty() {
         draft.phases.clear();
     }
     draft.finish()
+}
+
+/// Refuses a host whose sources name the next release. `apt-get upgrade` would keep half of its packages back.
+fn next_release(name: &NodeName, offers: &Offers) -> Option<Finding> {
+    let Update { from, to } = offers.next_release.as_ref()?;
+    let message =
+        format!("the sources of {name} name a new release of its system (base-files {from} to {to})");
+    let help = format!(
+        "that needs a person: run `skep node drain {name}`, `skep ssh {name} sudo apt-get dist-upgrade`, \
+         `skep node reboot {name}`, `skep node activate {name}` and `skep up`; or write the old release into its sources again"
+    );
+    Some(Finding::of(name, message, help))
 }
 
 /// The packages to upgrade on a host.

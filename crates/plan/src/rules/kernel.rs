@@ -54,7 +54,11 @@ pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     let lost = "limits of containers do not work there, and no boot setting changes that";
     let controllers =
         lacking(view, lost, "boot another kernel; `skep audit` names its package", options_lacking);
-    [vxlan, ip_vs, controllers].concat()
+    let smb = lacking(view, "its SMB shares cannot be mounted", "boot a kernel that has it", |node, host| {
+        let mounts_smb = mounts(view.inventory, &node.name).any(|(share, _)| share.is_smb());
+        Vec::from_iter((mounts_smb && lacks(&host.facts, "CIFS")).then_some("CIFS"))
+    });
+    [vxlan, ip_vs, controllers, smb].concat()
 }
 
 /// One finding for all nodes whose kernels lack the same options.

@@ -9,7 +9,7 @@ use skep_agent::facts::Facts;
 use skep_agent::facts::inspection::network::Route;
 use skep_base::subnets::{Purpose, Taken, overlap, v4};
 use skep_base::words::list;
-use skep_inventory::model::{NodeName, Swarm};
+use skep_inventory::model::{Node, NodeName, Swarm};
 
 use crate::cluster::advertise::is_containers;
 use crate::cluster::{ClusterView, Finding, Host};
@@ -55,7 +55,46 @@ pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
         }
     }
     warnings.extend(of_swarm(view));
+    if refusal(view).is_none() {
+        warnings.extend(shared_with_swarm(view));
+    }
     warnings
+}
+
+/// The error if an engine takes its bridges from the pool of the overlay networks. A bridge and an overlay network then get
+/// the same subnet, and tasks fail with "Pool overlaps".
+pub fn shared_with_swarm(view: &ClusterView<'_>) -> Option<Finding> {
+    let ours = view.membership().ours.as_ref();
+    let overlays: Vec<Ipv4Net> = match ours {
+        Some(ours) => ours.cluster.address_pool.iter().filter_map(|pool| pool.parse().ok()).collect(),
+        None => view.inventory.swarm.pools().iter().filter_map(v4).collect(),
+    };
+    let shared = |(node, host): (&Node, &Host)| {
+        let bridges = read(engine_options::all(view.inventory, host).get(OPTION)?)?;
+        let pairs = bridges
+            .into_iter()
+            .flat_map(|(bridges, _)| overlays.iter().map(move |overlay| (bridges, *overlay)));
+        let (bridges, overlay) =
+            pairs.into_iter().find(|(bridges, overlay)| overlap(bridges, &first_networks(overlay)))?;
+        Some((node.name.clone(), bridges, overlay))
+    };
+    let (node, bridges, overlay) = view.seen().find_map(shared)?;
+    let message = format!(
+        "`{OPTION}` has {bridges}, and overlay networks come from {overlay}: a bridge and an overlay network get the same \
+         subnet, and then tasks do not start"
+    );
+    Some(Finding::of(&node, message, if ours.is_some() { engine_remedy(view) } else { swarm_remedy(view) }))
+}
+
+/// The first 256 networks of the usual size. Few swarms have more overlay networks.
+fn first_networks(pool: &Ipv4Net) -> Ipv4Net {
+    Ipv4Net::new_assert(pool.network(), pool.prefix_len().max(16))
+}
+
+/// The pool of a swarm cannot be changed later, so such a swarm is not made.
+pub(crate) fn refusal(view: &ClusterView<'_>) -> Option<Finding> {
+    let may_have_a_swarm = view.hosts.values().any(|host| host.facts.engine.may_be_in_a_swarm());
+    if may_have_a_swarm || view.choices.hosts_only { None } else { shared_with_swarm(view) }
 }
 
 /// What is wrong with the pools of a host's engine.

@@ -402,3 +402,51 @@ fn a_stopped_update_names_the_lack_of_a_node_before_its_old_failure() {
     let (_, summary) = health(&swarm(1, "paused", &[failed, pending]));
     assert_eq!(summary, "0/1 running: the update was stopped, and nothing runs: no suitable node");
 }
+
+#[test]
+fn a_server_that_was_told_to_stop_is_never_finished() {
+    let on_failure = json!({"Condition": "on-failure"});
+    let mut ended = task(0, 1, "complete");
+    ended["Status"]["Timestamp"] = "1970-01-01T00:10:00Z".into();
+    let seen = restarting(swarm(1, "", &[ended]), &on_failure);
+    let is_abandoned = |seen: &SwarmSnapshot| Assessment::of(&seen.services[0], seen).is_abandoned();
+    assert_eq!(health(&seen).0, Condition::Finished);
+
+    let mut with_port = seen.clone();
+    with_port.services[0].edit(|json| json["Spec"]["EndpointSpec"]["Ports"] = json!([{"TargetPort": 80}]));
+    assert!(is_abandoned(&with_port));
+    for (node_is_back, expected) in [("00:09:58", true), ("00:09:00", false), ("00:10:02", false)] {
+        let mut seen = seen.clone();
+        seen.members[0].edit(|json| json["UpdatedAt"] = format!("1970-01-01T{node_is_back}Z").into());
+        assert_eq!(is_abandoned(&seen), expected, "{node_is_back}");
+    }
+}
+
+#[test]
+fn a_task_on_a_lost_node_that_gets_no_successor_is_an_error() {
+    let lost = with(with(task(1, 1, "running"), "NodeID", "n2"), "DesiredState", "shutdown");
+    let seen = restarting(swarm(1, "", &[lost]), &json!({"Condition": "none"}));
+    let reason = "its task was stopped; its `restart_policy` allows no new task";
+    assert_eq!(health(&seen), (Condition::Failed, reason.to_owned()));
+}
+
+#[test]
+fn the_only_node_on_which_a_service_fails_is_named() {
+    let on_n2 = |second, state| with(task(second, 2, state), "NodeID", "n2");
+    let mut seen =
+        swarm(2, "", &[task(1, 1, "running"), on_n2(2, "failed"), on_n2(3, "failed"), on_n2(4, "ready")]);
+    seen.members[1].edit(|json| json["Status"]["State"] = "ready".into());
+    assert_eq!(health(&seen).1, "non-zero exit (3); it fails only on n2");
+}
+
+#[test]
+fn a_task_in_a_full_network_has_failed() {
+    let mut seen = swarm(4, "", &[task(1, 1, "new")]);
+    seen.services[0].edit(|json| json["Spec"]["TaskTemplate"]["Networks"] = json!([{"Target": "n"}]));
+    seen.tasks[0].edit(|json| json["Spec"]["Networks"] = json!([{"Target": "n"}]));
+    for (subnet, expected) in [("10.9.0.0/29", Condition::Failed), ("10.9.0.0/28", Condition::Starting)] {
+        seen.networks =
+            vec![json!({"Id": "n", "Driver": "overlay", "IPAM": {"Config": [{"Subnet": subnet}]}}).into()];
+        assert_eq!(health(&seen).0, expected, "{subnet}");
+    }
+}

@@ -24,6 +24,8 @@ pub(crate) enum Cause {
     },
     /// Its tasks fail again and again, or the swarm has given one up.
     Fails(TaskFailure),
+    /// Something else than its program has ended a task, and its restart policy allows no successor.
+    Abandoned(Option<TaskFailure>),
     /// The scheduler finds no node.
     Unplaced {
         failure: TaskFailure,
@@ -98,9 +100,11 @@ impl Cause {
             Self::Runs => Condition::Running,
             Self::Starts(_) | Self::Restarts(_) => Condition::Starting,
             Self::UpdateStopped { .. } => Condition::Stopped,
-            Self::Fails(_) | Self::Unplaced { .. } | Self::Forgotten | Self::NoNetwork(_) => {
-                Condition::Failed
-            }
+            Self::Fails(_)
+            | Self::Abandoned(_)
+            | Self::Unplaced { .. }
+            | Self::Forgotten
+            | Self::NoNetwork(_) => Condition::Failed,
         }
     }
 
@@ -121,6 +125,10 @@ impl fmt::Display for Cause {
             Self::Starts(progress) => write!(f, "{progress}"),
             Self::Restarts(failure) | Self::Fails(failure) | Self::Unplaced { failure, why: None } => {
                 f.write_str(&failure.text)
+            }
+            Self::Abandoned(failure) => {
+                let end = failure.as_ref().map_or("its task was stopped", |failure| &failure.text);
+                write!(f, "{end}; its `restart_policy` allows no new task")
             }
             Self::Unplaced { failure, why: Some(why) } => write!(f, "{}; {why}", failure.text),
             Self::UpdateStopped { stop, old, running, failure } => {

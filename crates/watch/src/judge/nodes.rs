@@ -5,6 +5,7 @@ use skep_base::words::typed_word;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::certificate::Certificate;
 use skep_plan::cluster::{ClusterView, Finding, Host, Severity, causes, disk, hardware, volume_backups};
+use skep_plan::rules::{restarts, source_address};
 
 use super::LookInput;
 use crate::usage::NodeUsage;
@@ -40,6 +41,7 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
             .had_under_voltage(name, input.at)
             .then(|| (ProblemKind::UnderVoltage, under_voltage(name))),
         input.meter.has_killed(name, input.at).then(|| (ProblemKind::OutOfMemory, out_of_memory(name))),
+        not_in_effect(input, name).map(|finding| (ProblemKind::Differs, finding)),
         unrenewed(input, name).map(|finding| (ProblemKind::Certificate, finding)),
         backups
             .and_then(|has| volume_backups::failed(name, has))
@@ -52,6 +54,18 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
         Problem::new(kind, Subject::Node(name.clone()), finding.about([name.clone()]))
     };
     found.into_iter().flatten().map(problem).collect()
+}
+
+/// A reboot also restarts the engine. A run does both by itself.
+fn not_in_effect(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
+    let host = input.view.hosts.get(name)?;
+    if host.facts.usage.as_ref().is_some_and(|usage| usage.run.is_some()) {
+        return None;
+    }
+    let node = input.view.inventory.node(name)?;
+    source_address::finding(input.view.inventory, node, host)
+        .or_else(|| restarts::pending_reboot(name, host))
+        .or_else(|| restarts::outdated_engine(name, host))
 }
 
 /// The engine of a node that hangs may still send its heartbeats.

@@ -93,7 +93,11 @@ impl Executor<'_> {
         }
     }
 
-    async fn stack_manager(&self, node: &NodeName, again: bool) -> Result<Manager, StepError> {
+    pub(in crate::apply) async fn stack_manager(
+        &self,
+        node: &NodeName,
+        again: bool,
+    ) -> Result<Manager, StepError> {
         let (via, _) = self.swarm.manager(node, again).await?;
         Ok(Manager::new(self.session(&via)?))
     }

@@ -8,12 +8,14 @@ use skep_agent::server::task_files::{COMMAND, TaskFiles};
 use skep_docker::Service;
 use skep_docker::Spec;
 use skep_engine::Error;
-use skep_gate::{Allowed, StackChange};
+use skep_event::Event;
+use skep_gate::{Allowed, Comparison, Difference, Moment, Promises, StackChange};
 use skep_inventory::model::NodeName;
 use skep_stack::convert::Stack;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Planned, Versions, of_stack};
 
+use super::compare::Comparer;
 use super::{Contents, Deploy, Manager, Waiting};
 use crate::fleet::agent_commands::AgentCommands;
 
@@ -53,6 +55,7 @@ impl StackExecutor<'_> {
         logins: Option<&Logins>,
     ) -> Result<bool, Error> {
         let Self { manager, change, waiting, .. } = *self;
+        let promises = self.promises().await?;
         let planned = &self.add_pins().await?;
         if let Err(error) = self.remove_stacks().await {
             // Another stack may still use a network of the old one.
@@ -63,7 +66,8 @@ impl StackExecutor<'_> {
             }
         }
         let deploy = Deploy { stack, planned, versions, contents, logins, detach: change.detach, waiting };
-        self.guarded(super::deploy::deploy(manager, &deploy, Some(change))).await
+        let all_run = self.guarded(super::deploy::deploy(manager, &deploy, Some(change))).await?;
+        Ok(self.others_run(&promises).await && all_run)
     }
 
     /// Gives running services their next specifications. Returns whether all run.
@@ -80,10 +84,12 @@ impl StackExecutor<'_> {
         .await
     }
 
-    /// Removes whole stacks.
-    pub async fn remove(&self) -> Result<(), Error> {
+    /// Removes whole stacks. Returns whether all other services still run.
+    pub async fn remove(&self) -> Result<bool, Error> {
+        let promises = self.promises().await?;
         self.add_pins().await?;
-        self.remove_stacks().await
+        self.remove_stacks().await?;
+        Ok(self.others_run(&promises).await)
     }
 
     /// Removes only the services of these stacks, and waits until their tasks have stopped.
@@ -114,10 +120,44 @@ impl StackExecutor<'_> {
         &self,
         send: impl AsyncFn(&Service, &Spec) -> Result<Service, Error>,
     ) -> Result<bool, Error> {
+        let promises = self.promises().await?;
         let planned = self.add_pins().await?;
         let requests =
             planned.work.iter().filter_map(|work| work.running.as_ref().map(|it| (it, send(it, &work.spec))));
-        Ok(self.guarded(self.manager.send_each(requests, self.waiting)).await)
+        let all_run = self.guarded(self.manager.send_each(requests, self.waiting)).await;
+        Ok(self.others_run(&promises).await && all_run)
+    }
+
+    /// The services that the plan leaves alone, and that run now. A detached run waits for none.
+    async fn promises(&self) -> Result<Promises, Error> {
+        if self.change.detach {
+            return Ok(Promises::default());
+        }
+        Ok(self.change.promises(&self.manager.task_snapshot().await?))
+    }
+
+    /// Compares those with what runs afterwards, and reports each difference.
+    async fn others_run(&self, promises: &Promises) -> bool {
+        if promises.is_empty() {
+            return true;
+        }
+        let Waiting { sink, stop, .. } = self.waiting;
+        let no_nodes = BTreeSet::new();
+        let comparison = Comparison::new(promises, Moment::AllAreBack, &no_nodes);
+        let comparer = Comparer { sink, stop, on_wait: &|_| () };
+        let differences = Box::pin(comparer.run(comparison, async || Some(self.manager.clone()))).await;
+        for Difference { finding, .. } in &differences {
+            let (service, statement) = match &finding.service {
+                Some(about) => (about.name.clone(), &about.statement),
+                None => (self.change.planned.shown.stack.clone(), &finding.message),
+            };
+            sink(Event::ServiceFailed {
+                service,
+                cause: format!("{statement}; {}", finding.help()),
+                log: Vec::new(),
+            });
+        }
+        differences.is_empty()
     }
 
     /// Pins the running specifications, so that the swarm's rollback of a failed update keeps the pins. Returns the plan with

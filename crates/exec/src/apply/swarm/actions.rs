@@ -4,6 +4,7 @@ use skep_agent::host::Fault;
 use skep_agent::resource::Change;
 use skep_agent::resource::swarm_addresses::Addresses;
 use skep_engine::{Engine, Error};
+use skep_gate::Moment;
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::Holdings;
 use skep_plan::plan::swarm::{SwarmAction, SwarmReceipt};
@@ -84,17 +85,24 @@ impl Executor<'_> {
                 self.tell(node, forget).await
             }
             Drain { node_id } => {
-                let running = self.ask(node, async |manager| manager.drain(node_id).await).await?;
-                swarm.running.lock().await.insert(node.clone(), running);
-                Ok(None)
+                self.note_services(node).await?;
+                self.tell(node, async |manager| manager.vacate(node_id).await).await?;
+                swarm.drained.lock().await.insert(node.clone());
+                self.compare_in_turn(node, Moment::NodeIsAway).await.map(|()| None)
             }
             Undrain { node_id } => {
-                self.tell(node, async |manager| self.undrain(node, manager, node_id).await).await
+                swarm.drained.lock().await.remove(node);
+                self.tell(node, async |manager| manager.undrain(node_id).await).await?;
+                self.compare_in_turn(node, Moment::AllAreBack).await.map(|()| None)
             }
             SetAvailability { node_id, availability, .. } => {
                 self.tell(node, async |manager| manager.set_availability(node_id, availability).await).await
             }
-            PauseTasks => self.tell(node, Engine::pause_tasks).await,
+            PauseTasks => {
+                self.tell(node, Engine::pause_tasks).await?;
+                // Each service must keep a task that waits for the next start.
+                self.compare_in_turn(node, Moment::NodeIsAway).await.map(|()| None)
+            }
             ResumeTasks { node_ids } => {
                 self.tell(node, async |manager| manager.resume_tasks(node_ids).await).await
             }
@@ -141,14 +149,6 @@ impl Executor<'_> {
                 self.revive(node, StateFiles { root, from_backup, locked }, advertise).await.map(|()| None)
             }
         }
-    }
-
-    async fn undrain(&self, node: &NodeName, manager: &Engine, node_id: &str) -> Result<(), Error> {
-        manager.undrain(node_id).await?;
-        // The tasks of global services start on the node a moment later.
-        sleep(PAUSE).await;
-        let before = self.swarm.running.lock().await.remove(node).unwrap_or_default();
-        manager.await_tasks(&before, false).await
     }
 
     /// Does a step of which an undo needs nothing.

@@ -46,7 +46,7 @@ impl SwarmExecutor<'_> {
 
     /// Makes a node available again if it was drained for a change that then failed, and its engine still runs.
     pub(in crate::apply) async fn give_tasks_back(&self, node: &NodeName) {
-        if self.running.lock().await.remove(node).is_none() {
+        if !self.drained.lock().await.remove(node) {
             return;
         }
         let Some(member) = self.member_id(node).await else { return };

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use skep_agent::facts::Engine;
-use skep_agent::facts::engine::setup::{Command, SNAP_DATA, UNFIT_FILE_SYSTEMS};
+use skep_agent::facts::engine::setup::{Command, OVERLAY, SNAP_DATA, UNFIT_FILE_SYSTEMS};
 use skep_agent::resource::packages::version::is_older;
 use skep_agent::resource::{Change, Problem, daemon, packages};
 use skep_inventory::model::NodeName;
@@ -14,6 +14,7 @@ use super::UNIT;
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::draft::Draft;
 use crate::plan::swarm::SwarmAction;
+use crate::plan::unmounted::data;
 use crate::plan::{Action, PhaseName, Step};
 use crate::rules::{distribution, engine_options};
 
@@ -37,6 +38,7 @@ enum Stops {
 pub(in super::super) fn arrange(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     for (node, host) in view.hosts {
         plan.warn(rootless(node, host).into_iter().chain(snap_beside_engine(node, host)));
+        plan.refusals.extend(forgetful_root(view, node, host, &of(node, phases)));
         for Obstacle { stops, problem } in obstacles(view, host, &of(node, phases)) {
             let message = format!("{node}: {}", problem.message);
             let finding = Finding::of(node, message, problem.help);
@@ -239,6 +241,26 @@ fn also_a_flag(view: &ClusterView<'_>, host: &Host) -> Option<Obstacle> {
         stops,
         problem: Problem::new(message, format!("remove `{option}` from {place}; or {command}")),
     })
+}
+
+/// Refuses a new member whose engine would forget the swarm at its next boot.
+fn forgetful_root(view: &ClusterView<'_>, node: &NodeName, host: &Host, steps: &[&Step]) -> Option<Finding> {
+    let root = data(view.inventory, host);
+    let (_, kind) = host.facts.engine_setup.file_systems.iter().rfind(|(at, _)| root.starts_with(at))?;
+    let gets_a_disk = view.inventory.hardware(node).disks.keys().any(|at| root.starts_with(at));
+    let joins = steps.iter().filter_map(|step| step.action.of_swarm()).any(SwarmAction::makes_a_member);
+    if kind != OVERLAY || gets_a_disk || !joins {
+        return None;
+    }
+    let message = format!(
+        "{node} has {} on an overlay, so it would lose its volumes and its swarm at each boot",
+        root.display()
+    );
+    Some(Finding::of(
+        node,
+        message,
+        "switch overlayroot off, or choose a `data-root` on a disk with ext4 or xfs",
+    ))
 }
 
 /// Reports a new `data-root` on a file system that cannot hold the data.

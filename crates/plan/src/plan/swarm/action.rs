@@ -327,6 +327,11 @@ impl SwarmAction {
         matches!(self, Join { .. } | FinishJoin { .. } | AwaitJoin)
     }
 
+    /// Whether the node gets a new node ID.
+    pub fn makes_a_member(&self) -> bool {
+        self.joins() || matches!(self, Init { .. } | Rejoin { .. })
+    }
+
     /// Whether the node becomes a manager beside others.
     pub fn adds_manager(&self) -> bool {
         match self {

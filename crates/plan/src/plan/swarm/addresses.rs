@@ -134,6 +134,7 @@ impl Planner<'_> {
                         && (*has_moved || knows_no_manager(host, &managers) || membership.is_stranded(host))
                 }
             };
+            self.plan.warnings.extend(other_family(node, host, advertise));
             if moves || is_damaged {
                 let (root, managers) = (host.facts.swarm_files.data_directory().to_owned(), managers.clone());
                 let log = files.manager && all_change;
@@ -153,6 +154,17 @@ impl Planner<'_> {
         }
         all_change || (membership.ours.is_none() && !self.plan.steps.is_empty())
     }
+}
+
+/// Running tasks keep sending to the old addresses of the other family.
+fn other_family(node: &Node, host: &Host, new: IpAddr) -> Option<Finding> {
+    let old = new_address::advertised(host)?;
+    let message = format!(
+        "{} changes between IPv4 and IPv6, so running tasks reach it only after they restart",
+        node.name
+    );
+    let help = "after this run: `skep stack restart STACK` for each stack";
+    (old.is_ipv4() != new.is_ipv4()).then(|| Finding::warning_of(&node.name, message, help))
 }
 
 /// Whether all managers that a worker knows have other addresses now.

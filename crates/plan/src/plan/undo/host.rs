@@ -67,10 +67,10 @@ impl<'a> HostUndo<'a> {
         Some(change)
     }
 
-    /// Warns of packages whose version the run replaced, because the old version may no longer be available.
+    /// Warns of packages that changed along with others. An undo only installs the old versions of those that the run chose.
     fn replaced(&mut self, node: &NodeName, receipt: &Receipt) {
         let Receipt::Packages(receipt) = receipt else { return };
-        for (name, version) in &receipt.replaced {
+        for (name, version) in receipt.replaced.iter().filter(|(name, _)| !receipt.chosen.contains(*name)) {
             self.warn(node, format!("{name} was {version} before that run, and keeps its new version"));
         }
     }

@@ -18,11 +18,14 @@ until said=$(apt-get -q $limits -o APT::Update::Error-Mode=any update 2>&1); do
   break
 done
 apt-get -s -o Debug::NoLocking=1 --with-new-pkgs upgrade | grep '^Inst '
-apt-cache policy {}
+apt-cache policy {RELEASE} {}
 exit 0",
         engines.join(" ")
     )
 }
+
+/// The package whose major version is that of the release, in Debian and in Ubuntu.
+const RELEASE: &str = "base-files";
 
 /// How a line begins that says why apt could not fetch its lists.
 const TROUBLE: &str = "skep-trouble ";
@@ -54,6 +57,8 @@ pub struct Offers {
     engine: BTreeMap<String, Package>,
     /// Why the lists may be old.
     pub trouble: Option<String>,
+    /// The versions of `base-files`, if the sources have that of a later release.
+    pub(super) next_release: Option<Update>,
 }
 
 impl Offers {
@@ -79,6 +84,7 @@ impl Offers {
                 }
             }
         }
+        offers.next_release = offers.engine.remove(RELEASE).and_then(next_release);
         offers.engine.retain(|_, package| !matches!(package.installed.as_str(), "" | "(none)"));
         offers
     }
@@ -107,6 +113,16 @@ impl Offers {
         };
         self.engine.iter().filter_map(newer).collect()
     }
+}
+
+fn next_release(Package { installed, candidate, .. }: Package) -> Option<Update> {
+    // Armbian puts its own version and a dash before that of the distribution.
+    let major = |version: &str| {
+        let of_distribution = version.split_once('-').map_or(version, |(_, rest)| rest);
+        of_distribution.split(|c: char| !c.is_ascii_digit()).next()?.parse::<u32>().ok()
+    };
+    let is_later = major(&candidate)? > major(&installed)?;
+    is_later.then_some(Update { from: installed, to: candidate })
 }
 
 /// Reads `docker-ce [5:28.4.0] (5:28.5.2 Docker:bookworm [amd64])`. Packages that are new come with those that need
@@ -184,6 +200,21 @@ docker.io:
             ["", "\n\n", "Inst", "Inst x", "Inst a [1", "x:\n", " : \n5 5", "x:\nInstalled: (none)\n1 2"]
         {
             assert_eq!(Offers::read(text), Offers::default(), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_higher_major_version_of_base_files_is_a_new_release() {
+        for (installed, candidate, expected) in [
+            ("12.4+deb12u12", "13.8+deb13u1", true),
+            ("12.4+deb12u11", "12.4+deb12u12", false),
+            ("12ubuntu4.7", "13ubuntu10", true),
+            ("24.11.1-12.4+deb12u8-bookworm", "25.2.1-12.4+deb12u9-bookworm", false),
+            ("25.2.1-12.4+deb12u9-bookworm", "25.8.1-13.8-trixie", true),
+        ] {
+            let offers =
+                Offers::read(&format!("base-files:\n  Installed: {installed}\n  Candidate: {candidate}\n"));
+            assert_eq!(offers.next_release.is_some(), expected, "{installed} to {candidate}");
         }
     }
 }

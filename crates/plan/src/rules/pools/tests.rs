@@ -143,3 +143,16 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn no_swarm_is_made_whose_pool_has_the_bridges_of_an_engine() {
+    for (base, is_refused) in [("10.0.0.0/16", true), ("10.200.0.0/16", false)] {
+        let mut world = World::new("home").manager("n1");
+        world
+            .inventory
+            .engine
+            .options
+            .insert(OPTION.to_owned(), serde_json::json!([{"base": base, "size": 24}]));
+        assert_eq!(refusal(&world.view()).is_some(), is_refused, "{base}");
+    }
+}

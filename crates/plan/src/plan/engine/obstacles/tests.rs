@@ -217,3 +217,19 @@ fn options_that_would_stop_a_running_engine_are_not_written() {
         assert!(told(&plan.problems).contains(expected.unwrap_or_default()), "{plan:?}");
     }
 }
+
+#[test]
+fn no_swarm_is_made_on_a_root_that_forgets_it() {
+    for (own_disk, is_refused) in [("/var/lib/docker", false), ("/srv", true)] {
+        let mut world = World::new("home").manager("n1");
+        let file_systems =
+            [("/", "overlay"), (own_disk, "ext4")].map(|(at, kind)| (at.into(), kind.to_owned()));
+        world.facts_mut("n1").engine_setup.file_systems = file_systems.into();
+        let refusals = make(&world.view()).refusals;
+        assert_eq!(
+            refusals.iter().any(|it| it.message.contains("on an overlay")),
+            is_refused,
+            "{refusals:?}"
+        );
+    }
+}

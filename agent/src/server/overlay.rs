@@ -1,0 +1,63 @@
+//! `skep-agent overlay [ADDRESS…]`: tries whether packets of an overlay network reach other nodes.
+//!
+//! Each member has an address of its own in the network `ingress`, so this needs no image and no container.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Write};
+use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::thread;
+use std::time::Duration;
+
+use super::Streams;
+use crate::facts::network;
+use crate::host::platform;
+
+/// The first argument of the agent.
+pub const COMMAND: &str = "overlay";
+
+/// The network namespace in which the engine has that address.
+const NAMESPACE: &str = "/run/docker/netns/ingress_sbox";
+
+/// Its interface in `ingress`. The other one leads to the host.
+const INTERFACE: &str = "eth0";
+
+/// No service publishes this port, so the other node refuses the connection. That is an answer.
+const CLOSED_PORT: u16 = 1;
+
+const LIMIT: Duration = Duration::from_millis(1500);
+
+/// Prints the addresses that do not answer. Without any, prints the node's own. Prints nothing if it has none.
+pub(super) fn run(addresses: &[&str]) -> io::Result<()> {
+    let mut streams = Streams::take()?;
+    streams.hello()?;
+    if File::open(NAMESPACE).and_then(|namespace| platform::enter_network(&namespace)).is_err() {
+        return Ok(());
+    }
+    let peers: Vec<IpAddr> = addresses.iter().filter_map(|address| address.parse().ok()).collect();
+    let printed = if peers.is_empty() { Vec::from_iter(own_address()) } else { silent(&peers) };
+    for address in printed {
+        write!(streams.output, "{address} ")?;
+    }
+    streams.output.flush()
+}
+
+/// The virtual addresses of services come after it.
+fn own_address() -> Option<IpAddr> {
+    let interface = network::read().into_iter().find(|interface| interface.name == INTERFACE)?;
+    interface.addresses.first().map(|(address, _)| *address)
+}
+
+fn silent(peers: &[IpAddr]) -> Vec<IpAddr> {
+    thread::scope(|scope| {
+        let tries: Vec<_> =
+            peers.iter().map(|peer| scope.spawn(|| (!answers(*peer)).then_some(*peer))).collect();
+        tries.into_iter().filter_map(|one| one.join().ok()?).collect()
+    })
+}
+
+fn answers(peer: IpAddr) -> bool {
+    match TcpStream::connect_timeout(&SocketAddr::new(peer, CLOSED_PORT), LIMIT) {
+        Ok(_) => true,
+        Err(error) => error.kind() == ErrorKind::ConnectionRefused,
+    }
+}

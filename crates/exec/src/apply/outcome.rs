@@ -1,0 +1,124 @@
+//! Compares what runs with what a plan of hosts has promised: after each drain, after the turn of each node, and at its end.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, OnceLock};
+
+use skep_agent::host::Fault;
+use skep_agent::resource::Progress;
+use skep_base::words::list;
+use skep_gate::{Comparison, Difference, Expectations, Moment, Promises};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::overlay::{self, Path};
+use skep_plan::plan::task_effect::{Absence, TaskEffect};
+use skep_plan::plan::{Action, Step};
+
+use super::stack::compare::Comparer;
+use super::{Executor, any_failed, locked};
+
+/// What an executor knows for its comparisons.
+#[derive(Default)]
+pub(super) struct Baseline {
+    /// Empty until the swarm has been read.
+    promises: OnceLock<Promises>,
+    /// The nodes whose engines have restarted.
+    restarted: Mutex<BTreeSet<NodeName>>,
+    /// The nodes whose packets have to be tried, because they have joined or restarted since the last comparison.
+    untried: Mutex<BTreeSet<NodeName>>,
+    /// The paths on which no packets passed before the plan.
+    blocked_before: OnceLock<BTreeSet<Path>>,
+}
+
+impl Baseline {
+    pub(super) fn new(promises: Option<Promises>) -> Self {
+        Self { promises: promises.map(OnceLock::from).unwrap_or_default(), ..Self::default() }
+    }
+
+    /// Notes a step that is done.
+    pub(super) fn note(&self, Step { node, action }: &Step) {
+        if restarts_engine(action) {
+            locked(&self.restarted).insert(node.clone());
+        }
+        if restarts_engine(action) || action.of_swarm().is_some_and(|action| action.makes_a_member()) {
+            locked(&self.untried).insert(node.clone());
+        }
+    }
+}
+
+fn restarts_engine(action: &Action) -> bool {
+    action.on_tasks() == TaskEffect::StopsEngine(Absence::Step)
+}
+
+impl Executor<'_> {
+    /// A path that is blocked already must not keep a plan from restarting engines.
+    pub(super) async fn try_paths_before(&self) {
+        let restarts = self.plan.steps().filter(|(_, step)| restarts_engine(&step.action));
+        let nodes: BTreeSet<_> = restarts.map(|(_, step)| step.node.clone()).collect();
+        if !nodes.is_empty() && self.baseline.promises.get().is_some() {
+            let members = self.sessions.keys().cloned().collect();
+            let _ = self.baseline.blocked_before.set(self.try_paths(&nodes, &members).await.blocked);
+        }
+    }
+
+    /// No node is drained without a comparison, also if the swarm could not be read before the plan.
+    pub(super) async fn note_services(&self, node: &NodeName) -> Result<(), Fault> {
+        if self.baseline.promises.get().is_none() {
+            let read = async |again| Ok(self.stack_manager(node, again).await?.task_snapshot().await?);
+            let swarm = Box::pin(self.through(node, read)).await?;
+            let _ = self.baseline.promises.set(Expectations::default().promises(&swarm));
+        }
+        Ok(())
+    }
+
+    /// Fails the step of a node at the first difference.
+    pub(super) async fn compare_in_turn(&self, node: &NodeName, moment: Moment) -> Result<(), Fault> {
+        let differences = Box::pin(self.compare(node, moment)).await;
+        let Some(Difference { finding, .. }) = differences.first() else { return Ok(()) };
+        Err(match &finding.service {
+            Some(service) => Fault::new(&service.name, &service.statement).help(finding.help()),
+            None => Fault::new("swarm", &finding.message).help(finding.help()),
+        })
+    }
+
+    /// A step that has failed says more than its effects do, and after a shutdown nothing answers.
+    pub(super) async fn compare_at_end(&self) -> Vec<Difference> {
+        let switches_off = self.plan.steps().any(|(_, step)| step.action == Action::PowerOff);
+        if switches_off || any_failed(&locked(&self.accounts)) {
+            return Vec::new();
+        }
+        let Some((_, last)) = self.plan.steps().last() else { return Vec::new() };
+        Box::pin(self.compare(&last.node, Moment::AllAreBack)).await
+    }
+
+    async fn compare(&self, node: &NodeName, moment: Moment) -> Vec<Difference> {
+        let mut differences = self.compare_services(node, moment).await;
+        if moment == Moment::AllAreBack {
+            differences.extend(self.compare_paths(node).await);
+        }
+        differences
+    }
+
+    async fn compare_services(&self, node: &NodeName, moment: Moment) -> Vec<Difference> {
+        let Some(promises) = self.baseline.promises.get().filter(|promises| !promises.is_empty()) else {
+            return Vec::new();
+        };
+        let restarted = locked(&self.baseline.restarted).clone();
+        let on_wait =
+            |open: &[String]| self.reporter(node)(Progress::text(format!("waiting for {}", list(open))));
+        let comparer = Comparer { sink: self.sink, stop: self.stop, on_wait: &on_wait };
+        let find_manager = async || self.stack_manager(node, true).await.ok();
+        comparer.run(Comparison::new(promises, moment, &restarted), find_manager).await
+    }
+
+    async fn compare_paths(&self, node: &NodeName) -> Option<Difference> {
+        let changed = std::mem::take(&mut *locked(&self.baseline.untried));
+        if changed.is_empty() || self.sessions.len() < 2 || !self.swarm.is_known().await {
+            return None;
+        }
+        let members = self.stack_manager(node, false).await.ok()?.api().members().await.ok()?;
+        let up = members.iter().filter(|member| !member.is_down());
+        let up: BTreeSet<NodeName> = up.filter_map(|member| Some(member.inventory_name()?.into())).collect();
+        let known = self.baseline.blocked_before.get().cloned().unwrap_or_default();
+        let blocked = self.await_paths(&(&changed & &up), &up, &known).await;
+        overlay::blocked(&blocked).map(Difference::from)
+    }
+}

@@ -1,0 +1,138 @@
+//! The comparison alone, with no forecast behind it: the plan has said that `web` moves from n2 to n3.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use skep_docker::{SwarmSnapshot, read_all};
+
+use crate::promises::Fate;
+use crate::{Comparison, Expectations, Moment, Next};
+
+fn swarm(template: &Value, tasks: &[Value]) -> SwarmSnapshot {
+    let member = |id| json!({"ID": id, "Spec": {"Availability": "active", "Labels": {"skep.node": id}}, "Status": {"State": "ready"}});
+    let spec = json!({"Name": "web", "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": template});
+    let mut tasks = tasks.to_vec();
+    tasks.iter_mut().for_each(|task| task["Spec"] = template.clone());
+    SwarmSnapshot {
+        services: vec![json!({"ID": "web", "Spec": spec}).into()],
+        members: read_all(["n2", "n3"].map(member).to_vec()),
+        tasks: read_all(tasks),
+        ..SwarmSnapshot::default()
+    }
+}
+
+/// `states` is the desired state, the real one, and an error if it has one.
+fn task(number: u8, node: &str, states: &str) -> Value {
+    let mut words = states.splitn(3, ' ');
+    json!({
+        "ID": number.to_string(), "ServiceID": "web", "Slot": 1, "NodeID": node, "CreatedAt": format!("2026-01-01T00:00:0{number}Z"),
+        "DesiredState": words.next(), "Status": {"State": words.next(), "Err": words.next()},
+    })
+}
+
+/// What happens, and in which second, if the swarm stays as it is in `after`. A cure changes nothing here.
+fn story(fate: Fate, template: &Value, restarted: &[&str], after: &[Value]) -> String {
+    let expected = Expectations { fates: [("web".to_owned(), fate)].into(), ..Expectations::default() };
+    let promises = expected.promises(&swarm(template, &[task(1, "n2", "running running")]));
+    let restarted: BTreeSet<_> = restarted.iter().map(|&node| node.into()).collect();
+    let mut comparison = Comparison::new(&promises, Moment::AllAreBack, &restarted);
+    let mut story = String::new();
+    for second in 0..1000 {
+        match comparison.judge(&swarm(template, after), Duration::from_secs(second)) {
+            Next::Wait(_) => {}
+            Next::Cure(_, cure) => story += &format!("{second}: {cure:?}; "),
+            Next::Over(differences) => {
+                let end = differences.first().map_or("kept", |difference| &difference.finding.message);
+                return format!(
+                    "{story}{second}: {}",
+                    end.trim_start_matches("web: it ran before this run, and ")
+                );
+            }
+        }
+    }
+    panic!("the comparison does not end");
+}
+
+fn moved(template: &Value, successors: &[Value]) -> String {
+    story(Fate::Replaced, template, &[], &[&[task(1, "n2", "shutdown shutdown")], successors].concat())
+}
+
+#[test]
+fn a_successor_counts_after_one_second_and_an_old_task_at_once() {
+    assert_eq!(moved(&json!({}), &[task(2, "n3", "running running")]), "1: kept");
+    assert_eq!(story(Fate::Untouched, &json!({}), &[], &[task(1, "n2", "running running")]), "0: kept");
+}
+
+#[test]
+fn a_task_without_a_successor_is_cured_once() {
+    for policy in [json!({"Condition": "none"}), json!({"MaxAttempts": 3})] {
+        assert_eq!(
+            moved(&json!({"RestartPolicy": policy}), &[]),
+            "1: ForcedUpdate; 12: now has 0/1 running: its task was stopped; its `restart_policy` allows no new task"
+        );
+    }
+}
+
+#[test]
+fn a_service_that_the_plan_has_not_named_is_only_reported() {
+    let never = json!({"RestartPolicy": {"Condition": "none"}});
+    let story = story(Fate::Untouched, &never, &[], &[task(1, "n2", "shutdown failed boom")]);
+    assert_eq!(story, "10: now has 0/1 running: boom");
+}
+
+#[test]
+fn a_service_that_waits_keeps_a_task_for_later() {
+    let stopped = task(1, "n2", "shutdown shutdown");
+    let waiting = [stopped.clone(), task(2, "", "running pending no suitable node")];
+    assert_eq!(story(Fate::Waits, &json!({}), &[], &waiting), "0: kept");
+    let never = json!({"RestartPolicy": {"Condition": "none"}});
+    assert_eq!(story(Fate::Waits, &never, &[], &[stopped]), "1: ForcedUpdate; 2: kept");
+}
+
+#[test]
+fn a_server_that_has_ended_with_its_engine_has_not_finished() {
+    let on_failure = json!({"RestartPolicy": {"Condition": "on-failure"}});
+    let ended = [task(1, "n2", "shutdown complete")];
+    assert!(
+        story(Fate::Replaced, &on_failure, &["n2"], &ended)
+            .starts_with("1: ForcedUpdate; 12: its `restart_policy`")
+    );
+    assert_eq!(story(Fate::Untouched, &on_failure, &[], &ended), "0: kept");
+
+    let daily = json!({"RestartPolicy": {"Delay": 86_400_000_000_000_u64}});
+    let delayed = [task(1, "n2", "shutdown failed exit (143)"), task(2, "n2", "ready ready")];
+    assert!(story(Fate::Replaced, &daily, &["n2"], &delayed).starts_with("1: ForcedUpdate"));
+}
+
+#[test]
+fn the_old_task_of_a_restarted_engine_does_not_count_at_once() {
+    assert_eq!(story(Fate::Replaced, &json!({}), &["n2"], &[task(1, "n2", "running running")]), "15: kept");
+}
+
+#[test]
+fn each_filter_of_the_scheduler_is_a_difference() {
+    for filter in ["insufficient resources", "host-mode port already in use", "max replicas per node"] {
+        let pending = task(2, "", &format!("running pending no suitable node ({filter})"));
+        assert_eq!(
+            moved(&json!({}), &[pending]),
+            format!("10: now has 0/1 running: no suitable node ({filter})")
+        );
+    }
+}
+
+#[test]
+fn a_missing_image_gets_the_login_of_today() {
+    let tries = [task(2, "n3", "shutdown rejected No such image: web"), task(3, "n3", "ready preparing")];
+    assert!(moved(&json!({}), &tries).starts_with("1: Login; 47: now has 0/1 running: No such image"));
+}
+
+#[test]
+fn a_task_away_from_its_files_is_a_difference() {
+    let template =
+        json!({"ContainerSpec": {"Mounts": [{"Type": "volume", "Source": "web_data", "Target": "/data"}]}});
+    assert_eq!(
+        moved(&template, &[task(2, "n3", "running running")]),
+        "0: web: it runs on n3 now, without its files in web_data, which are on n2"
+    );
+}

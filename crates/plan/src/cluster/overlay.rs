@@ -1,0 +1,70 @@
+//! Paths between nodes through an overlay network.
+
+use std::collections::BTreeSet;
+
+use skep_base::words::list;
+use skep_inventory::model::NodeName;
+
+use crate::cluster::Finding;
+
+/// How many other nodes one node tries. In a larger swarm, the tries would grow with the square of its size.
+const PEERS: usize = 8;
+
+/// Two nodes, in no direction: a try needs the way there and the way back.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Path([NodeName; 2]);
+
+impl Path {
+    /// The path between these nodes.
+    pub fn between(one: &NodeName, other: &NodeName) -> Self {
+        Self([one.min(other).clone(), one.max(other).clone()])
+    }
+}
+
+/// The nodes to which a node sends packets: those that follow it.
+pub fn peers(node: &NodeName, all: &BTreeSet<NodeName>) -> Vec<NodeName> {
+    let later = all.iter().filter(|other| *other > node);
+    later.chain(all.range(..node)).take(PEERS).cloned().collect()
+}
+
+/// The error about paths on which no packets pass. None if there are none.
+pub fn blocked(paths: &BTreeSet<Path>) -> Option<Finding> {
+    let nodes: BTreeSet<_> = paths.iter().flat_map(|Path(ends)| ends.clone()).collect();
+    let is_in_all = |node: &&NodeName| paths.iter().all(|Path(ends)| ends.contains(node));
+    let between = match nodes.iter().rfind(is_in_all) {
+        Some(common) => {
+            let others: Vec<_> = nodes.iter().filter(|node| *node != common).collect();
+            format!("{common} do not reach those on {}", list(&others))
+        }
+        None if nodes.is_empty() => return None,
+        None => format!("{} do not all reach each other", list(&Vec::from_iter(&nodes))),
+    };
+    let message = format!("packets of overlay networks do not pass: tasks on {between}");
+    Some(Finding::new(&[], message, "`skep audit` tries the ports and the routes, and names the cause"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_node_that_all_blocked_paths_have_is_named_first() {
+        let message = |paths: &[(&str, &str)]| {
+            let paths = paths.iter().map(|&(one, other)| Path::between(&one.into(), &other.into())).collect();
+            blocked(&paths).map(|finding| finding.message.split_once("tasks on ").unwrap().1.to_owned())
+        };
+        assert_eq!(message(&[]), None);
+        assert_eq!(message(&[("n2", "n1"), ("n2", "n3")]).unwrap(), "n2 do not reach those on n1 and n3");
+        assert_eq!(
+            message(&[("n1", "n2"), ("n3", "n4")]).unwrap(),
+            "n1, n2, n3 and n4 do not all reach each other"
+        );
+    }
+
+    #[test]
+    fn a_node_tries_the_next_eight() {
+        let all: BTreeSet<NodeName> = ('a'..='l').map(|name| NodeName(name.to_string())).collect();
+        let names: String = peers(&"j".into(), &all).into_iter().map(|node| node.0).collect();
+        assert_eq!(names, "klabcdef");
+    }
+}

@@ -1,0 +1,215 @@
+//! A run that ends with 0 has left everything running. Each test reads the containers and processes of the nodes itself.
+
+mod upgrades;
+
+use std::fs;
+
+use crate::registry;
+use crate::support::{Bench, Run, Test, confirmed as skep};
+
+pub(crate) fn trials() -> Vec<Test> {
+    vec![
+        ("a_drain_leaves_no_service_down_whatever_its_restart_policy", policies),
+        ("a_drain_names_a_task_without_room_and_fails_if_a_successor_does", no_successor),
+        ("a_successor_gets_the_login_of_today", new_password),
+        ("a_server_that_the_swarm_has_given_up_is_an_error_and_is_started", given_up),
+        ("a_job_is_rolled_back_and_deployed_again", job),
+        ("nodes_reboot_in_turn_and_are_back_with_their_tasks", reboots),
+        ("a_node_that_sends_from_another_address_fails_its_join", second_address),
+        ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),
+    ]
+}
+
+const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "worker"), ("n3", "worker")];
+
+/// A swarm of a manager and workers, which all have the image `localhost/app`.
+fn swarm(test: &str, nodes: usize) -> Bench {
+    let bench = Bench::with_engine(test, nodes);
+    for (node, _) in &NODES[..nodes] {
+        import(&bench, node, "localhost/app");
+    }
+    bench.inventory(&NODES[..nodes], "");
+    skep(&bench, "up").exits(0);
+    bench
+}
+
+/// The image needs the node's `/usr`.
+fn import(bench: &Bench, node: &str, name: &str) {
+    bench.on(node, &format!("cd /; tar -c bin lib $(ls -d lib64) | docker import - {name}"));
+}
+
+/// A server that ends with 0 when it is told to stop. `rest` has more keys of the service.
+fn server(name: &str, deploy: &str, rest: &str) -> String {
+    let command = "[sh, -c, 'trap exit TERM; while sleep 0.2; do test ! -e /host/poison || exit 3; done']";
+    format!(
+        "  {name}: {{image: localhost/app, command: {command}, volumes: ['/usr:/usr:ro', '/srv:/host:ro'], \
+         deploy: {{update_config: {{monitor: 1s}}, {deploy}}}, {rest}}}\n"
+    )
+}
+
+fn write_stack(bench: &Bench, services: &[String]) -> String {
+    let file = bench.file("web.yml");
+    fs::write(&file, format!("services:\n{}", services.concat())).unwrap();
+    format!("stack deploy web -c {}", file.display())
+}
+
+/// Deploys while only n2 takes tasks.
+fn deploy_on_n2(bench: &Bench, services: &[String]) -> Run {
+    bench.on("n1", "docker node update --availability pause n1");
+    let run = skep(bench, &write_stack(bench, services));
+    bench.on("n1", "docker node update --availability active n1");
+    run
+}
+
+/// The services that have a running container on a node now.
+fn running(bench: &Bench, node: &str) -> String {
+    bench.on(node, "docker ps --format '{{.Label \"com.docker.swarm.service.name\"}}' | sort | xargs")
+}
+
+fn policies() {
+    let bench = &swarm("effect-policies", 2);
+    let services = [
+        server("never", "restart_policy: {condition: none}", ""),
+        server("once", "restart_policy: {max_attempts: 1}", ""),
+        server(
+            "pinned",
+            "restart_policy: {condition: none}, placement: {constraints: [node.role == worker]}",
+            "",
+        ),
+        server("daily", "restart_policy: {delay: 24h}", ""),
+    ];
+    deploy_on_n2(bench, &services).exits(0);
+    // Its next task waits for a day on n2.
+    bench.on("n1", "docker node update --availability pause n1");
+    bench.on("n2", "docker kill $(docker ps -qf name=web_daily)");
+    bench.settles_to("n1", "docker service ps web_daily --format '{{.CurrentState}}' | grep -c ^Ready", "1");
+    bench.on("n1", "docker node update --availability active n1");
+
+    skep(bench, "node drain n2").exits(0).prints("skep restarts it if the swarm does not");
+    assert_eq!(running(bench, "n1"), "web_never web_once");
+    skep(bench, "node activate n2").exits(0);
+    skep(bench, "node drain n1").exits(0);
+    bench.settles_to("n2", "docker ps -q | wc -l", "3");
+    assert_eq!(running(bench, "n2"), "web_never web_once web_pinned");
+    skep(bench, "node activate n1").exits(0);
+    skep(bench, "stack rm web").exits(0);
+}
+
+fn no_successor() {
+    let bench = &swarm("effect-room", 2);
+    let port = "ports: [{published: 8080, target: 80, mode: host}]";
+    let holder = server("holder", "placement: {constraints: [node.role == manager]}", port);
+    skep(bench, &write_stack(bench, &[holder, server("second", "", port)])).exits(0);
+    bench.settles_to("n2", "docker ps -q | wc -l", "1");
+    skep(bench, "node drain n2").exits(0).prints("its port 8080/tcp is taken on the other nodes");
+    skep(bench, "node activate n2").exits(0);
+    skep(bench, "stack rm web").exits(0);
+
+    // No forecast can know this.
+    deploy_on_n2(bench, &[server("app", "restart_policy: {delay: 1s}", "")]).exits(0);
+    bench.on("n1", "touch /srv/poison");
+    skep(bench, "node drain n2").exits(1).says("web_app: it ran before this run, and now has 0/1 running");
+    bench.on("n1", "rm /srv/poison");
+    skep(bench, "node activate n2").exits(0);
+    skep(bench, "stack rm web").exits(0);
+}
+
+fn new_password() {
+    let bench = &Bench::with_registry("effect-login", 2, None);
+    registry::configure(bench, "n1", "");
+    let name = format!("{}:5001", bench.address("n1"));
+    bench.inventory(&NODES[..2], &format!("engine: {{options: {{insecure-registries: ['{name}']}}}}\n"));
+    skep(bench, "up").exits(0);
+    import(bench, "n2", &format!("{name}/app"));
+    bench.on(
+        "n2",
+        &format!("echo 'open barley' | docker login -u pi --password-stdin {name} && docker push {name}/app"),
+    );
+    let with_login = |words: &str, config: String| {
+        fs::write(bench.file("config.json"), config).unwrap();
+        let words: Vec<_> = words.split(' ').chain(["--yes"]).collect();
+        Run::of(&bench.command(&words).env("DOCKER_CONFIG", bench.file("")).output().unwrap())
+    };
+    bench.on("n1", "docker node update --availability pause n1");
+    let deploy = write_stack(bench, &[server("app", "", "").replace("localhost", &name)]);
+    with_login(&deploy, registry::login(&name)).exits(0);
+    bench.on("n1", "docker node update --availability active n1; docker image prune -af");
+
+    bench.on("n1", "sed -i s/^pi:/po:/ /srv/users; systemctl restart docker-registry");
+    bench.settles_to("n1", "ss -Hltn 'sport = :5001' | wc -l", "1");
+    with_login("node drain n2", registry::login_of("po", &name)).exits(0).says("today's login");
+    assert_eq!(running(bench, "n1"), "web_app");
+}
+
+fn given_up() {
+    let bench = &swarm("effect-given-up", 1);
+    let port = "ports: [{published: 8080, target: 80, mode: host}]";
+    write_stack(bench, &[server("app", "restart_policy: {condition: on-failure}", port)]);
+    let stacks = "stacks: {web: {files: [web.yml]}}\n";
+    bench.inventory(&NODES[..1], stacks);
+    skep(bench, "up").exits(0);
+
+    bench.on("n1", "systemctl restart docker");
+    bench.settles_to("n1", "docker service ps web_app --format '{{.CurrentState}}' | grep -c ^Complete", "1");
+    skep(bench, "status").exits(1).prints("allows no new task").never("finished");
+    skep(bench, "up").exits(0).prints("given up by the swarm");
+    assert_eq!(running(bench, "n1"), "web_app");
+    skep(bench, "plan --exit-code").exits(0);
+
+    // Without ports, only the comparison knows that it is a server.
+    write_stack(bench, &[server("app", "restart_policy: {condition: on-failure}", "")]);
+    skep(bench, "up").exits(0);
+    bench.inventory(&NODES[..1], &format!("{stacks}engine: {{options: {{log-level: warn}}}}\n"));
+    skep(bench, "up").exits(0).says("restarted by skep");
+    assert_eq!(running(bench, "n1"), "web_app");
+}
+
+fn job() {
+    let bench = &swarm("effect-job", 1);
+    let deploy = |version: u8| {
+        let job = format!(
+            "  job: {{image: localhost/app, command: [echo, '{version}'], volumes: ['/usr:/usr:ro'], deploy: {{mode: replicated-job}}}}\n"
+        );
+        skep(bench, &format!("{} --timeout 60s", write_stack(bench, &[job])))
+    };
+    deploy(1).exits(0);
+    deploy(2).exits(0);
+    skep(bench, "stack rollback web --timeout 60s").exits(0);
+    skep(bench, "status").exits(0).prints("finished");
+    deploy(3).exits(0);
+}
+
+fn reboots() {
+    let bench = &swarm("effect-reboot", 2);
+    deploy_on_n2(bench, &[server("app", "", ""), server("each", "mode: global", "")]).exits(0);
+    bench.settles_to("n1", "docker ps -q | wc -l", "1");
+    bench.on("n2", "touch /run/reboot-required");
+    skep(bench, "status").exits(0).prints("run `skep node reboot n2`");
+
+    let boots = || ["n1", "n2"].map(|node| bench.on(node, "cat /proc/sys/kernel/random/boot_id"));
+    let before = boots();
+    let run = skep(bench, "node reboot n1 n2 --json").exits(0);
+    let events = run.events();
+    let started = events.iter().filter(|event| event["event"] == "step_started");
+    let order: Vec<_> = started.map(|event| event["node"].as_str().unwrap()).collect();
+    assert_eq!(order, ["n2", "n2", "n2", "n1", "n1", "n1"]);
+    assert!(boots().iter().all(|boot| !before.contains(boot)));
+    assert_eq!([running(bench, "n1"), running(bench, "n2")], ["web_each", "web_app web_each"]);
+    skep(bench, "status").exits(0).never("needs a reboot");
+}
+
+fn second_address() {
+    let bench = &Bench::with_engine("effect-source", 2);
+    let second = bench.ip(77);
+    let interface = bench.on("n2", &format!("ip -o route get {} | cut -d' ' -f3", bench.address("n1")));
+    bench.on("n2", &format!("ip address add {second}/24 dev {interface}"));
+    bench.inventory(&[NODES[0], ("n2", &format!("worker, advertise: {second}"))], "");
+    let up = skep(bench, "up").exits(1).prints(&format!("n2 advertises {second}, but sends from"));
+    let up = up.says("packets of overlay networks do not pass");
+    skep(bench, "audit").exits(1).prints("overlay-ipv6");
+
+    let (_, advice) = up.stdout.split_once("sudo ").unwrap();
+    bench.on("n2", advice.split('`').next().unwrap());
+    skep(bench, "status").exits(0).never("sends from");
+    bench.on("n1", "timeout 60 sh -c 'until nsenter -n/run/docker/netns/ingress_sbox timeout 1 bash -c \"</dev/tcp/10.0.0.3/1\" 2>&1 | grep -q refused; do sleep 1; done'");
+}
