@@ -63,4 +63,5 @@ volumes:
   certificates: {share: shared/proxy}
 
 secrets:
+  # `skep serve` runs no command of the repository. For it, use an encrypted file: {file: dns-token.age}
   dns_token: {command: "pass show dns-token"}

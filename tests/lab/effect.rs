@@ -16,6 +16,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_job_is_rolled_back_and_deployed_again", job),
         ("nodes_reboot_in_turn_and_are_back_with_their_tasks", reboots),
         ("a_node_that_sends_from_another_address_fails_its_join", second_address),
+        ("keys_that_are_taken_out_end_what_skep_has_made", keys_taken_out),
         ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),
     ]
 }
@@ -212,4 +213,29 @@ fn second_address() {
     bench.on("n2", advice.split('`').next().unwrap());
     skep(bench, "status").exits(0).never("sends from");
     bench.on("n1", "timeout 60 sh -c 'until nsenter -n/run/docker/netns/ingress_sbox timeout 1 bash -c \"</dev/tcp/10.0.0.3/1\" 2>&1 | grep -q refused; do sleep 1; done'");
+}
+
+fn keys_taken_out() {
+    let bench = &Bench::with_engine("effect-keys", 1);
+    bench.on("n1", "useradd added; useradd -G docker own");
+    let version = bench.on("n1", "dpkg-query -W -f '${Version}' docker.io | cut -d. -f1");
+    let keys =
+        format!("swarm: {{task_history: 2}}\nengine: {{group: [added, own], version: '{version}.*'}}\n");
+    bench.inventory(&[("n1", "manager, labels: {room: hall}")], &keys);
+    skep(bench, "up").exits(0);
+    bench.on("n1", "docker node update --label-add mine=yes n1");
+    let state = || {
+        let script = "getent group docker | cut -d: -f4; apt-mark showhold | grep -c docker.io
+            docker info -f '{{.Swarm.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit}}'
+            docker node inspect -f '{{range $key, $_ := .Spec.Labels}}{{$key}} {{end}}' self";
+        bench.on("n1", &format!("({script}) | xargs"))
+    };
+    assert_eq!(state(), "own,added 1 2 mine room skep.labels skep.node");
+
+    bench.inventory(&NODES[..1], "");
+    skep(bench, "up").exits(0);
+    assert_eq!(state(), "own 0 5 mine skep.node");
+    skep(bench, "plan --exit-code").exits(0);
+    skep(bench, "undo last").exits(0);
+    assert_eq!(state(), "own,added 1 2 mine room skep.labels skep.node");
 }

@@ -35,7 +35,7 @@ use bollard::models::{
 use bollard::{API_DEFAULT_VERSION, Docker};
 use secrecy::{ExposeSecret, SecretString};
 use skep_agent::facts::SwarmState;
-use skep_plan::cluster::{PORT, SWARM_LABEL};
+use skep_plan::cluster::{PORT, SWARM_LABEL, TASK_HISTORY_LABEL};
 
 pub use api::{Api, query};
 pub use error::Error;
@@ -52,6 +52,9 @@ pub const SOCKET: &str = "/var/run/docker.sock";
 
 /// Prefix length of overlay networks if the inventory has none. It is Docker's default.
 const SUBNET_SIZE: u8 = 24;
+
+/// How many finished tasks a new swarm keeps in each slot.
+const TASK_HISTORY: i64 = 5;
 
 /// The Docker engine of one node.
 #[derive(Debug)]
@@ -129,6 +132,9 @@ impl Engine {
         let size = init.subnet_size.or_else(|| pool.as_ref().map(|_| SUBNET_SIZE));
         let orchestration =
             init.task_history.map(|kept| SwarmSpecOrchestration { task_history_retention_limit: Some(kept) });
+        let name = (SWARM_LABEL.to_owned(), init.name.to_owned());
+        let default_history =
+            init.task_history.map(|_| (TASK_HISTORY_LABEL.to_owned(), TASK_HISTORY.to_string()));
         let request = SwarmInitRequest {
             listen_addr: Some(listen(init.advertise)),
             advertise_addr: Some(advertised(init.advertise)),
@@ -136,7 +142,7 @@ impl Engine {
             subnet_size: size.map(u32::from),
             spec: Some(SwarmSpec {
                 name: Some("default".to_owned()),
-                labels: Some([(SWARM_LABEL.to_owned(), init.name.to_owned())].into()),
+                labels: Some([name].into_iter().chain(default_history).collect()),
                 orchestration,
                 ..SwarmSpec::default()
             }),

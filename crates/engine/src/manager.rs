@@ -8,9 +8,9 @@ use bollard::query_parameters::{
 };
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::Role;
-use skep_plan::cluster::SWARM_LABEL;
 use skep_plan::cluster::membership::{is_manager, is_reachable, is_ready};
 use skep_plan::cluster::quorum::{Managers, Shift};
+use skep_plan::cluster::{SWARM_LABEL, TASK_HISTORY_LABEL};
 
 use super::keys::Replace;
 use super::{Engine, Error, convert};
@@ -181,7 +181,14 @@ impl Engine {
     /// Fails if the engine refuses.
     pub async fn configure(&self, task_history: i64) -> Result<Option<i64>, Error> {
         let keep = |spec: &mut SwarmSpec| {
-            spec.orchestration.get_or_insert_default().task_history_retention_limit = Some(task_history);
+            let before =
+                spec.orchestration.get_or_insert_default().task_history_retention_limit.replace(task_history);
+            // The label lets a later run go back, if the inventory no longer has a number.
+            let labels = spec.labels.get_or_insert_default();
+            let original = labels.remove(TASK_HISTORY_LABEL).or(before.map(|number| number.to_string()));
+            if let Some(original) = original.filter(|original| *original != task_history.to_string()) {
+                labels.insert(TASK_HISTORY_LABEL.to_owned(), original);
+            }
         };
         let before = self.update_swarm("set the swarm's options", Replace::default(), keep).await?;
         Ok(before.orchestration.and_then(|orchestration| orchestration.task_history_retention_limit))

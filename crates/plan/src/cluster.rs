@@ -25,6 +25,7 @@ pub mod obstacle;
 pub mod on_disk;
 pub mod open_hosts;
 pub mod overlay;
+pub mod own_labels;
 pub mod placement;
 pub mod quorum;
 pub mod remedy;
@@ -58,6 +59,9 @@ pub const REVISIONS_LABEL: &str = "skep.inventory";
 
 /// Label of the swarm itself, with the time of its newest backup.
 pub const BACKUP_LABEL: &str = "skep.backup";
+
+/// Label of the swarm with the task history that it had before skep changed that.
+pub const TASK_HISTORY_LABEL: &str = "skep.task-history";
 
 /// Node label of a member that skep has drained. Its value is the availability before that.
 pub const AVAILABILITY_LABEL: &str = "skep.availability";

@@ -13,6 +13,7 @@ mod engine;
 pub mod firewall;
 mod first_login;
 pub mod floating;
+mod group;
 pub mod hardware;
 mod hooks;
 mod host;

@@ -9,7 +9,7 @@ use skep_inventory::Inventory;
 use skep_inventory::model::{Jump, Login, RepositoryKey};
 use skep_inventory::serve::GitRepository;
 use skep_plan::plan::serve::GIVEN_FILES;
-use skep_stack::convert::{Content, Service, Stack};
+use skep_stack::convert::{Service, Stack};
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
 

@@ -92,6 +92,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     let texts = Texts::new(&inventory.templates, node);
     let mut keys = engine::keys(inventory, &texts);
     keys.extend(first_login::key(node));
+    keys.push(super::group::key());
     keys.extend(clones::keys(choices));
     keys.extend(super::serve::keys());
     keys.extend(super::hardware::keys(inventory, &node.name));

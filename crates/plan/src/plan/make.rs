@@ -24,6 +24,7 @@ const PASSES: &[fn(&ClusterView<'_>, &mut Draft)] = &[
     refuse_unfit_hosts,
     hardware::arrange,
     host::compare_all,
+    super::group::arrange,
     first_login::replace_preset_passwords,
     reboot::arrange,
     super::causes::free_ports,

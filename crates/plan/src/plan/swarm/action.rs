@@ -14,7 +14,7 @@ use skep_inventory::model::{NodeName, Role};
 
 use super::SwarmReceipt;
 use super::undo::{SwarmUndo, Undone};
-use crate::cluster::{Finding, Holdings};
+use crate::cluster::{Finding, Holdings, own_labels};
 use crate::plan::Exclusion;
 use crate::plan::task_effect::{Absence, TaskEffect};
 
@@ -238,8 +238,11 @@ impl SwarmAction {
             Rename { from, to } => format!("rename the swarm from {from} to {to}"),
             Configure { task_history } => format!("keep {task_history} finished tasks per slot"),
             Label { labels, remove, .. } => {
-                let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-                let removed: Vec<_> = remove.iter().map(String::as_str).collect();
+                // The note of skep's own labels is only named if nothing else changes.
+                let is_shown = |key: &&String| *key != own_labels::LABEL || labels.len() + remove.len() == 1;
+                let removed: Vec<_> = remove.iter().filter(is_shown).map(String::as_str).collect();
+                let shown = labels.iter().filter(|(key, _)| is_shown(key));
+                let labels: Vec<_> = shown.map(|(key, value)| format!("{key}={value}")).collect();
                 match (labels.is_empty(), removed.is_empty()) {
                     (_, true) => format!("label {}", labels.join(" ")),
                     (true, _) => format!("remove the label {}", removed.join(" ")),

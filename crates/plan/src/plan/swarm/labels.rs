@@ -10,7 +10,7 @@ use skep_inventory::model::Node;
 use crate::cluster::kept_labels::{self, Labels};
 use crate::cluster::membership::{NodeStanding, kept};
 use crate::cluster::volume_labels::Place;
-use crate::cluster::{ClusterView, NODE_LABEL};
+use crate::cluster::{ClusterView, NODE_LABEL, own_labels};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
@@ -65,10 +65,11 @@ impl Planner<'_> {
             return actions.any(SwarmAction::joins).then(|| label(node, None, labels));
         };
         let is_gone = |key: &&String| key.starts_with(hardware::LABEL) && !labels.contains_key(*key);
-        let remove: BTreeSet<_> = record.labels.keys().filter(is_gone).cloned().collect();
+        let mut remove: BTreeSet<_> = record.labels.keys().filter(is_gone).cloned().collect();
         labels.retain(|key, value| {
             record.labels.get(key).is_none_or(|own| own != value && labelled_volume(key).is_none())
         });
+        follow_inventory(node, record, &mut labels, &mut remove);
         let node_id = Some(record.id.clone());
         (!labels.is_empty() || !remove.is_empty())
             .then(|| Step::swarm(&node.name, SwarmAction::Label { node_id, labels, remove }))
@@ -78,6 +79,27 @@ impl Planner<'_> {
     pub(super) fn labels_before_removal(&self, node: &Node) -> Option<&BTreeMap<String, String>> {
         let NodeStanding::CutOff { node_id, .. } = self.membership.standing(&node.name) else { return None };
         self.view.history.removed.get(node_id).filter(|labels| !labels.is_empty())
+    }
+}
+
+/// Removes the labels that skep has set and the inventory no longer has, and notes those that it sets now.
+fn follow_inventory(node: &Node, record: &SwarmNode, set: &mut Labels, remove: &mut BTreeSet<String>) {
+    let before = own_labels::keys(&record.labels);
+    remove.extend(
+        before
+            .iter()
+            .filter(|key| !node.labels.contains_key(*key) && record.labels.contains_key(*key))
+            .cloned(),
+    );
+    let after =
+        node.labels.keys().filter(|key| before.contains(*key) || set.contains_key(*key)).cloned().collect();
+    set.remove(own_labels::LABEL);
+    if after == before {
+        return;
+    }
+    match own_labels::value(&after) {
+        Some(value) => _ = set.insert(own_labels::LABEL.to_owned(), value),
+        None => _ = remove.insert(own_labels::LABEL.to_owned()),
     }
 }
 
@@ -103,7 +125,9 @@ fn for_new_machine(view: &ClusterView<'_>, mut labels: BTreeMap<String, String>)
 /// The labels of the records that a node replaces, and those of the inventory, which take precedence.
 fn inherited(view: &ClusterView<'_>, node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<String, String> {
     let mut labels: BTreeMap<String, String> = ghosts.iter().flat_map(|ghost| kept(ghost).0).collect();
-    labels.retain(|key, _| !key.starts_with(hardware::LABEL));
+    let of_inventory = own_labels::keys(&labels);
+    labels.retain(|key, _| !key.starts_with(hardware::LABEL) && !of_inventory.contains(key));
+    labels.remove(own_labels::LABEL);
     labels.extend(
         view.inventory
             .hardware(&node.name)
@@ -112,6 +136,8 @@ fn inherited(view: &ClusterView<'_>, node: &Node, ghosts: &[&SwarmNode]) -> BTre
             .map(|path| (hardware::label(path), "true".to_owned())),
     );
     labels.extend(node.labels.clone());
+    let keys = node.labels.keys().cloned().collect();
+    labels.extend(own_labels::value(&keys).map(|value| (own_labels::LABEL.to_owned(), value)));
     labels.insert(NODE_LABEL.to_owned(), node.name.0.clone());
     labels
 }

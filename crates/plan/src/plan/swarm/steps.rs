@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipnet::IpNet;
 use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
+use crate::cluster::TASK_HISTORY_LABEL;
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
 use crate::cluster::new_address::NewAddress;
@@ -247,7 +248,10 @@ impl<'a> Planner<'a> {
     fn options(&mut self, roster: &OurSwarm) {
         let Inventory { name, swarm: wanted, .. } = self.view.inventory;
         let (cluster, old_name) = (&roster.cluster, roster.old_name(self.view.inventory));
-        let history = wanted.task_history.filter(|kept| cluster.task_history != Some(*kept));
+        let history = match wanted.task_history {
+            Some(kept) => (cluster.task_history != Some(kept)).then_some(kept),
+            None => cluster.labels.get(TASK_HISTORY_LABEL).and_then(|before| before.parse().ok()),
+        };
         let actions = [
             roster.adopted.then(|| SwarmAction::Adopt { name: name.clone() }),
             old_name.map(|from| SwarmAction::Rename { from: from.clone(), to: name.clone() }),
