@@ -40,8 +40,8 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     crate::run::floating::check(flow.connections(), &stacks, &mut plan).await;
     let mut pending = show(&mut flow, plan).await;
     if let Some(plugins) = plugins::plan(flow.connections()).await {
-        show(&mut flow, plugins).await;
-        pending = true;
+        let has_problems = !plugins.problems.is_empty();
+        pending |= show(&mut flow, plugins).await || has_problems;
     }
     pending |= stacks.plan(flow.connections()).await?;
     if let Some(pins) = volume::plan_for_others(flow.connections()).await {

@@ -5,28 +5,30 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use serde_json::Value;
 use skep_base::fetch::engine_help;
+use skep_base::words::list;
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::{NodeName, PluginKind};
 use skep_plan::cluster::{Finding, Host};
 use skep_plan::plan::Plan;
-use skep_plan::plan::volumes::{self, VolumeAction};
-use skep_stack::kept_plugins::{InstalledPlugins, missing};
+use skep_plan::plan::volumes::{self, OWN_PLUGINS, VolumeAction};
+use skep_stack::kept_plugins::{self, InstalledPlugins, missing};
 use skep_stack::login::Logins;
 use skep_stack::program;
 
 use crate::run::Run;
 use crate::run::connections::Connections;
-use crate::run::execute;
 use crate::run::workflow::Workflow;
+use crate::run::{execute, manager};
 
 /// The most that the look at a node's programs may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
-/// Compares the plugins of the inventory with those of the nodes, and plans what is missing. None if nothing is.
+/// Compares the plugins of the inventory with those of the nodes, and plans what differs. None if nothing does.
 pub(crate) async fn plan(connections: Connections<'_>) -> Option<Plan> {
     let Connections { run, fleet, .. } = connections;
-    if run.inventory.plugins.is_empty() {
+    let taken_out = taken_out(connections);
+    if run.inventory.plugins.is_empty() && taken_out.is_empty() {
         return None;
     }
     let is_ready = |name: &NodeName| {
@@ -52,9 +54,44 @@ pub(crate) async fn plan(connections: Connections<'_>) -> Option<Plan> {
     if let Some((_, session)) = sessions.first() {
         add_rights(session, &mut changes, &mut plan).await;
     }
+    for (node, name) in taken_out {
+        match users(connections, &node, &name).await {
+            Some(users) if users.is_empty() => changes.push((node, VolumeAction::RemovePlugin { name })),
+            Some(users) => stays(&node, &name, &users).merge_into(&mut plan.warnings),
+            None => {}
+        }
+    }
     plan.phases = volumes::plugins(&connections.view(), changes).phases;
 
-    (!plan.is_empty() || !plan.problems.is_empty()).then_some(plan)
+    (plan != Plan::default()).then_some(plan)
+}
+
+/// The plugins that skep has installed on nodes, and that the inventory no longer has.
+fn taken_out(Connections { run, fleet, .. }: Connections<'_>) -> Vec<(NodeName, String)> {
+    let is_wanted = |name: &&str| run.inventory.plugins.iter().any(|plugin| plugin.name == *name);
+    let mut all = Vec::new();
+    for (node, host) in fleet.hosts.iter().filter(|(node, _)| run.choices.includes(node)) {
+        let noted = host.text(OWN_PLUGINS).unwrap_or_default();
+        all.extend(noted.lines().filter(|name| !is_wanted(name)).map(|name| (node.clone(), name.to_owned())));
+    }
+    all
+}
+
+/// The services and volumes that need a plugin of a node. None if that cannot be read.
+async fn users(connections: Connections<'_>, node: &NodeName, plugin: &str) -> Option<Vec<String>> {
+    let swarm = manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok()?;
+    let engine = Manager::new(connections.fleet.sessions.get(node)?);
+    let volumes = engine.api().get("list the volumes", "/volumes").await.ok()?;
+    Some(kept_plugins::users(plugin, &swarm, &volumes).into_iter().map(str::to_owned).collect())
+}
+
+fn stays(node: &NodeName, plugin: &str, users: &[String]) -> Finding {
+    let message = format!("the plugin {plugin} is not in the inventory, but stays for {}", list(users));
+    Finding::warning_of(
+        node,
+        message,
+        "list it again under `plugins`; `skep up` removes it once no service or volume needs it",
+    )
 }
 
 /// Installs what is missing. Returns whether all nodes have their plugins.

@@ -125,6 +125,23 @@ fn plugins() {
     // Engines know such a program only after its first use since their start.
     bench.on("n2", "systemctl restart docker");
     bench.settles_to("n2", "docker info -f '{{join .Plugins.Volume \" \"}}' | grep -o shelf:*", "shelf");
+
+    let with = |plugins: &str| {
+        let rest =
+            format!("engine: {{options: {{insecure-registries: ['{registry}']}}}}\nplugins: {{{plugins}}}\n");
+        bench.inventory(&[("n1", "manager"), ("n2", "worker")], &rest);
+        bench.skep(&["up", "--yes"])
+    };
+    with(&format!("own: {{image: '{managed}:next', settings: [WRONG=1]}}")).exits(1).says("WRONG");
+    assert!(bench.on("n1", reference).contains("shelf:next true"));
+    with("").exits(0).prints("the plugin shelf is not in the inventory, but stays for other_web");
+    bench.skep(&["stack", "rm", "other", "third", "--yes"]).exits(0);
+    for node in ["n1", "n2"] {
+        bench.succeeds_on(node, "docker container prune -f; docker volume rm -f other_data third_data");
+    }
+    with("").exits(0).prints("remove the volume plugin own").prints("remove the volume plugin shelf");
+    let left = "ls /etc/systemd/system /etc/skep | grep -c plugin; docker plugin ls -q | wc -l";
+    assert_eq!(bench.on("n2", left), "0\n1\n");
 }
 
 /// Nodes keep network volumes with old options until skep removes them.

@@ -22,6 +22,11 @@ impl<'a> Volume<'a> {
         text(&self.0["Name"])
     }
 
+    /// `local`, or the name of its plugin.
+    pub fn driver(self) -> &'a str {
+        text(&self.0["Driver"])
+    }
+
     /// Its folder.
     pub fn path(self) -> &'a str {
         text(&self.0["Mountpoint"])

@@ -5,7 +5,36 @@ use skep_inventory::model::{Plugin, PluginKind};
 use skep_plan::plan::volumes::VolumeAction;
 
 use super::image::Image;
+use super::plugins::{drivers, is_among};
 use super::program;
+
+/// Notes that skep has installed a plugin.
+pub const NOTE: &str = r#"set -e
+mkdir -p "$(dirname @NOTES@)"
+grep -qsxF @NAME@ @NOTES@ || echo @NAME@ >>@NOTES@
+"#;
+
+/// Removes a plugin of either kind, and then its note. The engine refuses if a volume still needs it.
+pub const REMOVE: &str = r#"set -e
+name=@NAME@ notes=@NOTES@
+unit=/etc/systemd/system/skep-plugin-$name
+if [ -e "$unit.service" ]; then
+    systemctl disable --now --quiet "skep-plugin-$name-use.service" "skep-plugin-$name.service" || true
+    rm -f @PROGRAM@ "/run/docker/plugins/$name.sock" "$unit-use.service" "$unit.service"
+    systemctl daemon-reload
+elif enabled=$(docker plugin inspect -f '{{.Enabled}}' "$name" 2>/dev/null); then
+    [ "$enabled" = false ] || docker plugin disable "$name" >/dev/null
+    docker plugin rm "$name" >/dev/null
+fi
+if grep -vxF "$name" "$notes" >"$notes.new"; then mv "$notes.new" "$notes"; else rm "$notes.new" "$notes"; fi
+"#;
+
+/// The services of the swarm, and the volumes of a node, that need a plugin. `volumes` is the engine's list.
+pub fn users<'a>(plugin: &str, swarm: &'a SwarmSnapshot, volumes: &'a Value) -> Vec<&'a str> {
+    let is_it = |driver: &str| is_among(driver, &[plugin]);
+    let services = swarm.specs().filter(|spec| drivers(spec).any(is_it)).map(Spec::name);
+    services.chain(Volume::all(volumes).filter(|volume| is_it(volume.driver())).map(Volume::name)).collect()
+}
 
 /// What a node has.
 #[derive(Debug, Clone, Default, PartialEq)]

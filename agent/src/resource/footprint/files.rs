@@ -69,6 +69,7 @@ const BY_NAME: &[(&str, Purpose)] = &[
     (Detour::METHOD, State),
     ("/etc/skep/credentials", State),
     ("/etc/skep/docker-group", State),
+    ("/etc/skep/plugins", State),
     ("/var/lib/systemd/timers/stamp-skep-backup*.timer", State),
     // The places of the agent if the first one is full.
     ("/dev/shm/skep/agent-*", State),

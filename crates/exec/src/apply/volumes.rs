@@ -4,10 +4,10 @@ use skep_agent::host::Fault;
 use skep_base::fetch::{Asker, Cause};
 use skep_engine::Plugin;
 use skep_inventory::model::NodeName;
-use skep_plan::plan::volumes::VolumeAction;
+use skep_plan::plan::volumes::{OWN_PLUGINS, VolumeAction};
 use skep_stack::image::Image;
 use skep_stack::login::Logins;
-use skep_stack::program;
+use skep_stack::{kept_plugins, program};
 
 use super::Executor;
 use super::engine_steps::StepError;
@@ -18,6 +18,17 @@ use super::swarm::Attempt;
 const DOWNLOAD: u64 = 600;
 
 impl Executor<'_> {
+    async fn plugin_script(&self, node: &NodeName, verb: &str, name: &str, text: &str) -> Result<(), Fault> {
+        let script = Script {
+            name: &format!("{verb} {}", name.replace(|c: char| !c.is_ascii_alphanumeric(), "-")),
+            text,
+            values: &[("@NAME@", name), ("@NOTES@", OWN_PLUGINS), ("@PROGRAM@", &program::path(name))],
+            limit: 120,
+            help: "`docker plugin ls` and `docker volume ls` on the node show what it has",
+        };
+        self.script(node, &script).await
+    }
+
     pub(super) async fn volumes(&self, node: &NodeName, action: &VolumeAction) -> Result<(), Fault> {
         match action {
             VolumeAction::Forget { names } => {
@@ -39,9 +50,16 @@ impl Executor<'_> {
                         StepError::of(node, error, help.map(str::to_owned))
                     })
                 };
+                if !update {
+                    self.plugin_script(node, "note", name, kept_plugins::NOTE).await?;
+                }
                 self.on_node(node, add).await
             }
+            VolumeAction::RemovePlugin { name } => {
+                self.plugin_script(node, "remove", name, kept_plugins::REMOVE).await
+            }
             VolumeAction::Program { name, url, sha256, arguments, .. } => {
+                self.plugin_script(node, "note", name, kept_plugins::NOTE).await?;
                 let [unit, first_use] = program::units(name, arguments);
                 let (url, login) = program::split_login(url);
                 let script = Script {

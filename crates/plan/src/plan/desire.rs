@@ -93,6 +93,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     let mut keys = engine::keys(inventory, &texts);
     keys.extend(first_login::key(node));
     keys.push(super::group::key());
+    keys.push(Key::File(super::volumes::OWN_PLUGINS.into()));
     keys.extend(clones::keys(choices));
     keys.extend(super::serve::keys());
     keys.extend(super::hardware::keys(inventory, &node.name));

@@ -73,7 +73,7 @@ pub struct Interruption {
 impl Action {
     /// What the action does to tasks.
     pub fn on_tasks(&self) -> TaskEffect<'_> {
-        use VolumeAction::{Forget, Plugin, Program};
+        use VolumeAction::{Forget, Plugin, Program, RemovePlugin};
         match self {
             Self::Swarm(action) => action.on_tasks(),
             Self::Backup(action) => action.on_tasks(),
@@ -82,7 +82,9 @@ impl Action {
             Self::Serve(action) => action.on_tasks(),
             Self::Repair(Repair::Engine { .. }) => TaskEffect::StopsEngine(Absence::Step),
             // A drain comes before those that tasks would notice.
-            Self::Volumes(Forget { .. } | Plugin { .. } | Program { .. }) => TaskEffect::None,
+            Self::Volumes(Forget { .. } | Plugin { .. } | Program { .. } | RemovePlugin { .. }) => {
+                TaskEffect::None
+            }
             Self::Repair(Repair::MachineId { .. } | Repair::Hostname(_) | Repair::HostKeys) => {
                 TaskEffect::None
             }

@@ -51,7 +51,15 @@ pub enum VolumeAction {
         /// Whether the node has it already.
         update: bool,
     },
+    /// Removes a plugin of either kind that skep has installed, and that no volume needs.
+    RemovePlugin {
+        /// The name that services use.
+        name: String,
+    },
 }
+
+/// The names of the plugins that skep has installed on a host for the inventory, one on each line.
+pub const OWN_PLUGINS: &str = "/etc/skep/plugins";
 
 /// A plan is only written for people and journals. No run is executed from that text.
 fn without_secrets<S: serde::Serializer>(arguments: &[String], serializer: S) -> Result<S::Ok, S::Error> {
@@ -70,6 +78,7 @@ impl VolumeAction {
                 verb(update),
                 self::rights(rights)
             ),
+            Self::RemovePlugin { name } => format!("remove the volume plugin {name}"),
             Self::Program { name, url, update, .. } => {
                 format!("{} the volume plugin {name} from {}", verb(update), masked(url))
             }
@@ -80,6 +89,7 @@ impl VolumeAction {
     fn disturbs(&self) -> bool {
         match self {
             Self::Forget { .. } => true,
+            Self::RemovePlugin { .. } => false,
             Self::Plugin { update, .. } | Self::Program { update, .. } => *update,
         }
     }
