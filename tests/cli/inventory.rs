@@ -498,8 +498,9 @@ fn stack_check_warns_of_two_writers() {
 fn check_refuses_a_secret_from_a_command_that_serve_would_refuse() {
     let stack = "services: {app: {image: x, secrets: [key]}}\nsecrets: {key: {command: pass show key}}\n";
     for (commands, code) in [(false, 2), (true, 0)] {
-        let serve =
-            format!("serve: {{repository: 'https://git.example.org/home.git', commands: {commands}}}");
+        let serve = format!(
+            "serve: {{on: n1, repository: 'https://git.example.org/home.git', commands: {commands}}}"
+        );
         let ran =
             check_with(&format!("stacks: {{web: {{files: [web.yml]}}}}\n{serve}"), &[("web.yml", stack)]);
         assert_eq!(ran.code, code, "{}", ran.stderr);

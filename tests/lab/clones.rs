@@ -8,6 +8,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::support::{Bench, Test};
+use crate::effect::overlay_passes;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![("a_copied_card_is_repaired_and_its_original_left_alone", repaired)]
@@ -54,7 +55,10 @@ fn repaired() {
     assert_eq!(bench.on("n3", MARKS), copied, "a plan changes nothing");
 
     killed_at(&bench, "make SSH host keys");
-    let run = bench.skep(&["up", "--yes", "--repair-clones"]).exits(0);
+    let run = bench.skep(&["up", "--yes", "--repair-clones"]);
+    // If the copy has got as far as to announce the addresses of n2, the other nodes forget them when it leaves.
+    let is_cut_off = !overlay_passes(&bench, "n3", "n2");
+    let run = if is_cut_off { run.exits(1).says("`skep node reboot n2` helps") } else { run.exits(0) };
     run.prints("n3 has to be rebooted before all programs use the new machine-id");
     let marks = bench.on("n3", MARKS);
     let shared: Vec<_> = marks.lines().filter(|mark| original.lines().any(|own| own == *mark)).collect();
@@ -64,6 +68,11 @@ fn repaired() {
     assert_eq!(bench.on("n2", "systemctl show docker -p MainPID"), started, "its engine was left alone");
     bench
         .settles("n1", |members| members.len() == 3 && members.iter().all(|member| member.contains("Ready")));
+
+    if is_cut_off {
+        bench.skep(&["node", "reboot", "n2", "--yes"]).exits(0);
+    }
+    assert!(overlay_passes(&bench, "n3", "n2"));
 
     // Known by its new keys, and no more by those of the card.
     let recorded = |node: &str| {

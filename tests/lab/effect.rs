@@ -4,8 +4,8 @@ mod upgrades;
 
 use std::fs;
 
-use crate::registry;
-use crate::support::{Bench, Run, Test, confirmed as skep};
+use crate::support::{Bench, Run, Test, confirmed as skep, lasting};
+use crate::{hardware, registry};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -17,6 +17,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("nodes_reboot_in_turn_and_are_back_with_their_tasks", reboots),
         ("a_node_that_sends_from_another_address_fails_its_join", second_address),
         ("keys_that_are_taken_out_end_what_skep_has_made", keys_taken_out),
+        ("faults_of_apt_and_dpkg_and_a_missing_mkfs_are_cured", hosts),
         ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),
     ]
 }
@@ -62,9 +63,27 @@ fn deploy_on_n2(bench: &Bench, services: &[String]) -> Run {
     run
 }
 
+/// What a command prints on a node, without the end of its line.
+fn printed(bench: &Bench, node: &str, script: &str) -> String {
+    bench.on(node, script).trim().to_owned()
+}
+
+/// Whether a packet gets from one node to another and back, through the network `ingress`.
+pub(crate) fn overlay_passes(bench: &Bench, from: &str, to: &str) -> bool {
+    const INSIDE: &str = "nsenter -n/run/docker/netns/ingress_sbox";
+    let address = printed(
+        bench,
+        to,
+        &format!("{INSIDE} ip -4 -br address show eth0 | awk '{{print $3}}' | cut -d/ -f1"),
+    );
+    bench
+        .try_on(from, &format!("{INSIDE} timeout 3 bash -c '</dev/tcp/{address}/1' 2>&1 | grep -q refused"))
+        .is_some()
+}
+
 /// The services that have a running container on a node now.
 fn running(bench: &Bench, node: &str) -> String {
-    bench.on(node, "docker ps --format '{{.Label \"com.docker.swarm.service.name\"}}' | sort | xargs")
+    printed(bench, node, "docker ps --format '{{.Label \"com.docker.swarm.service.name\"}}' | sort | xargs")
 }
 
 fn policies() {
@@ -83,7 +102,11 @@ fn policies() {
     // Its next task waits for a day on n2.
     bench.on("n1", "docker node update --availability pause n1");
     bench.on("n2", "docker kill $(docker ps -qf name=web_daily)");
-    bench.settles_to("n1", "docker service ps web_daily --format '{{.CurrentState}}' | grep -c ^Ready", "1");
+    bench.settles_to(
+        "n1",
+        "docker service ps web_daily --format '{{.CurrentState}}' | grep ^Ready | wc -l",
+        "1",
+    );
     bench.on("n1", "docker node update --availability active n1");
 
     skep(bench, "node drain n2").exits(0).prints("skep restarts it if the swarm does not");
@@ -100,6 +123,7 @@ fn no_successor() {
     let bench = &swarm("effect-room", 2);
     let port = "ports: [{published: 8080, target: 80, mode: host}]";
     let holder = server("holder", "placement: {constraints: [node.role == manager]}", port);
+    skep(bench, &write_stack(bench, std::slice::from_ref(&holder))).exits(0);
     skep(bench, &write_stack(bench, &[holder, server("second", "", port)])).exits(0);
     bench.settles_to("n2", "docker ps -q | wc -l", "1");
     skep(bench, "node drain n2").exits(0).prints("its port 8080/tcp is taken on the other nodes");
@@ -151,7 +175,11 @@ fn given_up() {
     skep(bench, "up").exits(0);
 
     bench.on("n1", "systemctl restart docker");
-    bench.settles_to("n1", "docker service ps web_app --format '{{.CurrentState}}' | grep -c ^Complete", "1");
+    bench.settles_to(
+        "n1",
+        "docker service ps web_app --format '{{.CurrentState}}' | grep ^Complete | wc -l",
+        "1",
+    );
     skep(bench, "status").exits(1).prints("allows no new task").never("finished");
     skep(bench, "up").exits(0).prints("given up by the swarm");
     assert_eq!(running(bench, "n1"), "web_app");
@@ -196,29 +224,31 @@ fn reboots() {
     assert_eq!(order, ["n2", "n2", "n2", "n1", "n1", "n1"]);
     assert!(boots().iter().all(|boot| !before.contains(boot)));
     assert_eq!([running(bench, "n1"), running(bench, "n2")], ["web_each", "web_app web_each"]);
+    assert!(overlay_passes(bench, "n2", "n1"));
     skep(bench, "status").exits(0).never("needs a reboot");
 }
 
 fn second_address() {
     let bench = &Bench::with_engine("effect-source", 2);
     let second = bench.ip(77);
-    let interface = bench.on("n2", &format!("ip -o route get {} | cut -d' ' -f3", bench.address("n1")));
+    let interface = printed(bench, "n2", &format!("ip -o route get {} | cut -d' ' -f3", bench.address("n1")));
     bench.on("n2", &format!("ip address add {second}/24 dev {interface}"));
     bench.inventory(&[NODES[0], ("n2", &format!("worker, advertise: {second}"))], "");
     let up = skep(bench, "up").exits(1).prints(&format!("n2 advertises {second}, but sends from"));
     let up = up.says("packets of overlay networks do not pass");
-    skep(bench, "audit").exits(1).prints("overlay-ipv6");
+    skep(bench, "audit").exits(4).prints("overlay-ipv6");
 
+    assert!(!overlay_passes(bench, "n1", "n2"));
     let (_, advice) = up.stdout.split_once("sudo ").unwrap();
     bench.on("n2", advice.split('`').next().unwrap());
     skep(bench, "status").exits(0).never("sends from");
-    bench.on("n1", "timeout 60 sh -c 'until nsenter -n/run/docker/netns/ingress_sbox timeout 1 bash -c \"</dev/tcp/10.0.0.3/1\" 2>&1 | grep -q refused; do sleep 1; done'");
+    assert_eq!(lasting(60, || (!overlay_passes(bench, "n1", "n2")).then_some(())), None);
 }
 
 fn keys_taken_out() {
     let bench = &Bench::with_engine("effect-keys", 1);
     bench.on("n1", "useradd added; useradd -G docker own");
-    let version = bench.on("n1", "dpkg-query -W -f '${Version}' docker.io | cut -d. -f1");
+    let version = printed(bench, "n1", "dpkg-query -W -f '${Version}' docker.io | cut -d. -f1");
     let keys =
         format!("swarm: {{task_history: 2}}\nengine: {{group: [added, own], version: '{version}.*'}}\n");
     bench.inventory(&[("n1", "manager, labels: {room: hall}")], &keys);
@@ -228,7 +258,7 @@ fn keys_taken_out() {
         let script = "getent group docker | cut -d: -f4; apt-mark showhold | grep -c docker.io
             docker info -f '{{.Swarm.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit}}'
             docker node inspect -f '{{range $key, $_ := .Spec.Labels}}{{$key}} {{end}}' self";
-        bench.on("n1", &format!("({script}) | xargs"))
+        printed(bench, "n1", &format!("({script}) | xargs"))
     };
     assert_eq!(state(), "own,added 1 2 mine room skep.labels skep.node");
 
@@ -238,4 +268,26 @@ fn keys_taken_out() {
     skep(bench, "plan --exit-code").exits(0);
     skep(bench, "undo last").exits(0);
     assert_eq!(state(), "own,added 1 2 mine room skep.labels skep.node");
+}
+
+fn hosts() {
+    let bench = &Bench::with_engine("effect-hosts", 1);
+    let device = hardware::attach(bench, "n1", "64M", "mount");
+    bench.on("n1", "dpkg --purge --force-all e2fsprogs");
+    bench.inventory(&[("n1", &format!("manager, disks: {{/srv/data: {{id: {device}, format: ext4}}}}"))], "");
+    let up = || skep(bench, "up --download direct --format-disk n1:/srv/data");
+
+    let proxy = "/etc/apt/apt.conf.d/99dead";
+    bench.on("n1", &format!("apt-get clean; echo 'Acquire::http::Proxy \"http://127.0.0.1:9\";' >{proxy}"));
+    up().exits(1).says("that is apt's proxy").never("ip route");
+    bench.on("n1", &format!("rm {proxy}; head -c 100 /dev/zero >/var/lib/dpkg/info/sed.list"));
+    up().exits(1).says("dpkg's list of that package is damaged");
+    let cure = ["rm /var/lib/dpkg/info/sed.list", "apt-get install --reinstall sed"];
+    skep(bench, "audit").exits(4).prints(cure[0]).prints(cure[1]);
+    bench.on("n1", &cure.join(" && "));
+
+    up().exits(0).prints("install e2fsprogs");
+    assert_eq!(printed(bench, "n1", "findmnt -no FSTYPE /srv/data"), "ext4");
+    bench.lab().stop_node("n1").unwrap();
+    skep(bench, "shutdown --wait 0s").exits(5);
 }

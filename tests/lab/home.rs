@@ -65,7 +65,7 @@ fn upgraded() {
     for node in MEMBERS {
         home.bench.on(node, "sed -i s/bookworm/trixie/g $(grep -rl bookworm /etc/apt/sources.list*)");
     }
-    home.skep("upgrade").exits(6).says("name a new release of its system").says("apt-get dist-upgrade");
+    home.skep("upgrade").exits(6).prints("name a new release of its system").prints("apt-get dist-upgrade");
     let upgrade = "set -e; apt-get update -q
         DEBIAN_FRONTEND=noninteractive apt-get dist-upgrade -qy -o Dpkg::Options::=--force-confold";
     home.in_db("echo before >/rows/old");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::ops::Range;
 
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::sys::socket::SockaddrStorage;
@@ -38,18 +39,23 @@ pub(super) fn other_sources(interfaces: &[Interface]) -> BTreeMap<IpAddr, IpAddr
             |(address, prefix)| if let IpAddr::V4(v4) = address { Some((*v4, *prefix)) } else { None },
         )
         .collect();
-    let other_source = |&(address, prefix): &(Ipv4Addr, u8)| {
-        let mask = !u32::MAX.checked_shr(prefix.into())?;
-        let network = address.to_bits() & mask;
-        let is_own = |bits: &u32| own.iter().any(|(other, _)| other.to_bits() == *bits);
-        if own.iter().filter(|(other, _)| other.to_bits() & mask == network).count() < 2 {
-            return None;
-        }
-        let neighbour = (network + 1..network | !mask).find(|bits| !is_own(bits))?;
+    let is_own = |bits: &u32| own.iter().any(|(address, _)| address.to_bits() == *bits);
+    let other_source = |&(address, _): &(Ipv4Addr, u8)| {
+        let others = own.iter().filter(|(other, _)| *other != address);
+        let shared = others
+            .map(|&(other, prefix)| network(other, prefix))
+            .find(|all| all.contains(&address.to_bits()))?;
+        let neighbour = shared.skip(1).find(|bits| !is_own(bits))?;
         let source = source_for(Ipv4Addr::from_bits(neighbour))?;
         (source != address).then_some((address.into(), source))
     };
     own.iter().filter_map(other_source).collect()
+}
+
+/// The addresses of a network, without its last one.
+fn network(address: Ipv4Addr, prefix: u8) -> Range<u32> {
+    let hosts = u32::MAX.checked_shr(prefix.into()).unwrap_or_default();
+    address.to_bits() & !hosts..address.to_bits() | hosts
 }
 
 /// Asks the kernel for its route. No packet is sent.

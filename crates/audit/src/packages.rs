@@ -69,7 +69,9 @@ fn damaged(file: &str) -> Finding {
     let name = file.rsplit('/').next().unwrap_or_default();
     let help = match name.strip_suffix(".list") {
         Some(package) => format!("on the host: `rm {file}`, then `apt-get install --reinstall {package}`"),
-        None => format!("on the host: `sed -i '/\\x00/d' {file}`, and complete or remove its last line"),
+        None => format!(
+            "on the host: open {file} in an editor, and take out its zeros or its incomplete last line"
+        ),
     };
     Finding::error(format!("{file} is damaged, so dpkg installs nothing"))
         .seen(file, "has zeros, or half a line")

@@ -116,7 +116,7 @@ async fn a_swarm_is_made_with_its_label() {
         bodies[1],
         json!({
             "ListenAddr": "[::]:2377", "AdvertiseAddr": "[fd00::1]:2377", "DefaultAddrPool": ["172.20.0.0/14"], "SubnetSize": 24,
-            "Spec": { "Name": "default", "Labels": labels, "Orchestration": { "TaskHistoryRetentionLimit": 2 } },
+            "Spec": { "Name": "default", "Labels": { "skep.swarm": "home", "skep.task-history": "5" }, "Orchestration": { "TaskHistoryRetentionLimit": 2 } },
         })
     );
     assert_eq!(bodies[2]["SubnetSize"], 26);

@@ -96,7 +96,7 @@ enum Standing {
     Kept,
     Open,
     Curable(Cure),
-    Broken(Difference),
+    Broken(Box<Difference>),
 }
 
 impl<'a> Comparison<'a> {
@@ -127,7 +127,7 @@ impl<'a> Comparison<'a> {
                     self.troubled.remove(service.name());
                     return Next::Cure(service.clone(), cure);
                 }
-                Standing::Broken(difference) => differences.push(difference),
+                Standing::Broken(difference) => differences.push(*difference),
             }
         }
         let is_steady = self.is_steady(new_tasks, now) || now > STARTING;
@@ -160,7 +160,9 @@ impl<'a> Comparison<'a> {
             Recovery::Unreported if now < REPORT => return Standing::Open,
             Recovery::Runs | Recovery::Unreported => {
                 self.troubled.remove(name);
-                return away_from_home(promise, service, swarm).map_or(Standing::Kept, Standing::Broken);
+                return away_from_home(promise, service, swarm)
+                    .map(Box::new)
+                    .map_or(Standing::Kept, Standing::Broken);
             }
             // It must still have a task that starts when its node is back.
             Recovery::Stalled if !self.cured.contains(name) => SCHEDULING,
@@ -180,10 +182,8 @@ impl<'a> Comparison<'a> {
         if troubled_for < patience {
             return Standing::Open;
         }
-        Standing::Broken(Difference {
-            finding: is_down(service, swarm, recovery),
-            service: Some(service.clone()),
-        })
+        let finding = is_down(service, swarm, recovery);
+        Standing::Broken(Box::new(Difference { finding, service: Some(service.clone()) }))
     }
 
     /// Only a service in the table of the plan is cured, because the gate has made sure that its tasks may be replaced.

@@ -183,7 +183,8 @@ fn a_plan_that_leaves_tasks_alone_asks_nobody() {
     );
     let (home, idle) = (Home::new(), StackChange::default());
     assert_eq!(idle.forecast(&home.input(), &[]).stopping(), Default::default());
-    assert_eq!(*check(&idle, &home.input()).verdict(), Verdict::default());
+    let expected = Expectations { layout: Home::layout(), ..Expectations::default() };
+    assert_eq!(*check(&idle, &home.input()).verdict(), Verdict { expected, ..Verdict::default() });
 }
 
 #[test]

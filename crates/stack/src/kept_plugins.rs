@@ -1,6 +1,7 @@
 //! Compares the volume plugins of the inventory with those of a node.
 
 use serde_json::Value;
+use skep_docker::{Spec, SwarmSnapshot, Volume};
 use skep_inventory::model::{Plugin, PluginKind};
 use skep_plan::plan::volumes::VolumeAction;
 

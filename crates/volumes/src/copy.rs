@@ -33,7 +33,7 @@ pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Pu
         return Plan::refused(refusals);
     }
     let followed: BTreeSet<_> =
-        catalog.swarm.specs().flat_map(pins::of).filter(|_| names.is_empty()).collect();
+        if names.is_empty() { catalog.swarm.specs().flat_map(pins::of).collect() } else { BTreeSet::new() };
     let is_lost = |volume: &&String| {
         let is_here =
             matches!(catalog.whereabouts(volume), Whereabouts::OnItsNode(_) | Whereabouts::OnOtherNode(_));

@@ -167,6 +167,9 @@ fn own_images_need_no_registry(site: &Site) {
     for node in BOTH {
         build(node, node);
         push("my/app:1").exits(0).says("to n2 and n3");
+        if node == "n3" {
+            site.skep("outdated --exit-code").exits(3).prints("my/app:1");
+        }
         deploy(site, "").exits(0).never("warning");
         site.runs(&BOTH, node);
     }

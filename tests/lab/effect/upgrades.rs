@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{NODES, running, server, swarm, write_stack};
+use super::{NODES, printed, running, server, swarm, write_stack};
 use crate::support::{Bench, confirmed as skep};
 
 /// Offers the installed `docker.io` under a higher version. `change` is a command that may alter its files in `p`.
@@ -27,11 +27,11 @@ fn offer(bench: &Bench, suffix: &str, change: &str) {
 }
 
 fn runs_installed_engine(bench: &Bench, node: &str) -> bool {
-    !bench.on(node, "readlink /proc/$(cat /run/docker.pid)/exe").ends_with("(deleted)")
+    !printed(bench, node, "readlink /proc/$(cat /run/docker.pid)/exe").ends_with("(deleted)")
 }
 
 fn versions(bench: &Bench) -> [String; 3] {
-    NODES.map(|(node, _)| bench.on(node, "dpkg-query -W -f '${Version}' docker.io | sed 's/.*+//'"))
+    NODES.map(|(node, _)| printed(bench, node, "dpkg-query -W -f '${Version}' docker.io | sed 's/.*+//'"))
 }
 
 pub(super) fn engine() {
@@ -57,9 +57,10 @@ pub(super) fn engine() {
     offer(bench, "+goodbye", "printf '#!/bin/sh\\nexit 1\\n' >p/usr/sbin/dockerd");
     skep(bench, "upgrade engine --limit n2,n3").exits(1).says("--allow-downgrades");
     assert_eq!(versions(bench), ["good", "goodbye", "good"]);
-    skep(bench, "upgrade engine --limit n2,n3")
-        .exits(6)
-        .says("n2 is down, and its last upgrade may be the cause");
+    for limit in ["n2,n3", "n3"] {
+        let again = skep(bench, &format!("upgrade engine --limit {limit}"));
+        again.exits(6).prints("n2 is down, and its last upgrade may be the cause");
+    }
     assert_eq!(versions(bench), ["good", "goodbye", "good"]);
 
     offer(bench, "+mended", "");

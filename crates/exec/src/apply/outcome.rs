@@ -12,6 +12,7 @@ use skep_plan::cluster::overlay::{self, Path};
 use skep_plan::plan::task_effect::{Absence, TaskEffect};
 use skep_plan::plan::{Action, Step};
 
+use super::overlay::{AFTER_A_JOIN, AFTER_A_RESTART};
 use super::stack::compare::Comparer;
 use super::{Executor, any_failed, locked};
 
@@ -118,7 +119,12 @@ impl Executor<'_> {
         let up = members.iter().filter(|member| !member.is_down());
         let up: BTreeSet<NodeName> = up.filter_map(|member| Some(member.inventory_name()?.into())).collect();
         let known = self.baseline.blocked_before.get().cloned().unwrap_or_default();
-        let blocked = self.await_paths(&(&changed & &up), &up, &known).await;
+        let has_restarted = !locked(&self.baseline.restarted).is_disjoint(&changed);
+        if has_restarted {
+            self.reporter(node)(Progress::text("waiting until overlay networks carry packets again"));
+        }
+        let limit = if has_restarted { AFTER_A_RESTART } else { AFTER_A_JOIN };
+        let blocked = self.await_paths(&(&changed & &up), &up, &known, limit).await;
         overlay::blocked(&blocked).map(Difference::from)
     }
 }

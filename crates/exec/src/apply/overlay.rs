@@ -14,8 +14,11 @@ use super::Executor;
 /// How long a member may take to join `ingress`. It never does if the swarm has no such network.
 const ATTACHING: Duration = Duration::from_secs(5);
 
-/// How long the members may take to learn of each other. Their gossip sends all that it knows every 30 s.
-const GOSSIP: Duration = Duration::from_secs(40);
+/// How long new members may take to learn of each other. Their gossip sends all that it knows every 30 s.
+pub(super) const AFTER_A_JOIN: Duration = Duration::from_secs(40);
+
+/// The same after a restart. The only manager knows no other node then, and its workers look for it once a minute.
+pub(super) const AFTER_A_RESTART: Duration = Duration::from_secs(130);
 
 /// The result of one try.
 pub(super) struct Tried {
@@ -31,16 +34,22 @@ impl Executor<'_> {
         senders: &BTreeSet<NodeName>,
         members: &BTreeSet<NodeName>,
         known: &BTreeSet<Path>,
+        limit: Duration,
     ) -> BTreeSet<Path> {
         let begun = Instant::now();
         while members.len() > 1 && !self.stop.is_asked() {
             let tried = self.try_paths(senders, members).await;
             let blocked = &tried.blocked - known;
             let is_fine = blocked.is_empty() && (tried.is_complete || begun.elapsed() > ATTACHING);
-            if is_fine || begun.elapsed() > GOSSIP {
-                return blocked;
+            if is_fine {
+                break;
             }
-            sleep(Duration::from_millis(250)).await;
+            if begun.elapsed() > limit {
+                // The other paths of both ends show which of them is cut off.
+                let ends = blocked.iter().flat_map(Path::ends).cloned().collect();
+                return &self.try_paths(&ends, members).await.blocked - known;
+            }
+            sleep((begun.elapsed() / 16).clamp(Duration::from_millis(100), Duration::from_secs(1))).await;
         }
         BTreeSet::new()
     }

@@ -238,7 +238,7 @@ fn each_command_meets_the_safeguards_that_its_steps_concern() {
     let deploy = |access| deployed(&home, |change, origin| acting(change, access, origin));
     table! {
         Up | Plan | Undo | UndoPlan: turn.clone(), at_n2([relabel("n2")]), at_n2([RestartEngine { node_id: id() }]) => MOVES;
-        Upgrade | UpgradePlan | StackRecreateVolumes: turn => MOVES;
+        Upgrade | UpgradePlan | NodeReboot | StackRecreateVolumes: turn => MOVES;
         NodeDrain: at_n2([set("drain")]) => LEAVES;
         NodeRm | SwarmLeave: at_n2([Leave { node_id: id(), role }]) => LEAVES;
         NodePromote | NodeDemote: at_n2([Promote { node_id: id() }]), at_n2([Rejoin { node_id: id(), role, advertise }]) => MOVES;

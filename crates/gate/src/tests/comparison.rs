@@ -18,6 +18,7 @@ fn swarm(template: &Value, tasks: &[Value]) -> SwarmSnapshot {
         services: vec![json!({"ID": "web", "Spec": spec}).into()],
         members: read_all(["n2", "n3"].map(member).to_vec()),
         tasks: read_all(tasks),
+        at: "2026-01-01T00:01:00Z".parse().unwrap(),
         ..SwarmSnapshot::default()
     }
 }

@@ -15,6 +15,11 @@ const PEERS: usize = 8;
 pub struct Path([NodeName; 2]);
 
 impl Path {
+    /// Its two nodes.
+    pub fn ends(&self) -> &[NodeName; 2] {
+        &self.0
+    }
+
     /// The path between these nodes.
     pub fn between(one: &NodeName, other: &NodeName) -> Self {
         Self([one.min(other).clone(), one.max(other).clone()])
@@ -31,7 +36,8 @@ pub fn peers(node: &NodeName, all: &BTreeSet<NodeName>) -> Vec<NodeName> {
 pub fn blocked(paths: &BTreeSet<Path>) -> Option<Finding> {
     let nodes: BTreeSet<_> = paths.iter().flat_map(|Path(ends)| ends.clone()).collect();
     let is_in_all = |node: &&NodeName| paths.iter().all(|Path(ends)| ends.contains(node));
-    let between = match nodes.iter().rfind(is_in_all) {
+    let common = nodes.iter().rfind(is_in_all);
+    let between = match common {
         Some(common) => {
             let others: Vec<_> = nodes.iter().filter(|node| *node != common).collect();
             format!("{common} do not reach those on {}", list(&others))
@@ -40,7 +46,12 @@ pub fn blocked(paths: &BTreeSet<Path>) -> Option<Finding> {
         None => format!("{} do not all reach each other", list(&Vec::from_iter(&nodes))),
     };
     let message = format!("packets of overlay networks do not pass: tasks on {between}");
-    Some(Finding::new(&[], message, "`skep audit` tries the ports and the routes, and names the cause"))
+    let help = format!(
+        "`skep audit` tries the ports and the routes; if they work, the engines have lost track of each other, and \
+     `skep node reboot {}` helps",
+        common.or(nodes.last())?
+    );
+    Some(Finding::new(&[], message, help))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ pub(super) fn key() -> Key {
     Key::File(NOTE.into())
 }
 
-/// The note names a user before that user is added, and until the user is removed. So a killed run forgets nobody.
+/// The note names a user before that user is added, and until the user is removed. So a killed run forgets no user.
 pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
     let wanted: BTreeSet<String> = view.inventory.engine.group.iter().cloned().collect();
     for (node, host) in view.seen() {

@@ -77,44 +77,35 @@ pub fn upgrade(view: &ClusterView<'_>, found: &UpgradeFacts, scope: Scope) -> Pl
             plan.refusals.push(refusal);
             continue;
         }
-        let updates = updates(view, offers, scope);
-        let unfinished = unfinished(host);
-        let is_outdated = scope != Scope::System && host.facts.engine_setup.is_outdated;
-        if updates.is_empty() && unfinished.is_none() {
-            if is_outdated {
-                let restart = Step::change(name, Change::Daemon(daemon::Change::restart()));
-                phases.entry(PhaseName::Engine).or_default().push(restart);
-            }
-            continue;
-        }
-        let touched = || updates.keys().chain(unfinished.unwrap_or_default());
-        let is_sick = sick.contains(name);
-        let stops = is_outdated || is_sick || touched().any(|package| STOPPING.contains(&package.as_str()));
-        let reboots = touched().any(|package| REBOOTING.iter().any(|start| package.starts_with(start)));
-        let is_running = matches!(host.facts.engine, Engine::Running(_) | Engine::Silent { .. });
-        let mut steps = vec![change(&updates, unfinished.is_some(), stops && (is_running || is_sick))];
+        let upgrade = HostUpgrade {
+            host,
+            updates: updates(view, offers, scope),
+            is_outdated: scope != Scope::System && host.facts.engine_setup.is_outdated,
+            is_sick: sick.contains(name),
+        };
+        let Some(action) = upgrade.action() else { continue };
+        let mut steps = vec![action];
+        let reboots = upgrade.needs_reboot();
         if reboots && is_this_computer(view, name) {
             plan.warn([left_to_user(name, REBOOT_FOR)]);
         } else if reboots && view.inventory.boot.reboot == RebootPolicy::Never {
             waiting.push(name.clone());
         } else if reboots {
-            steps.push(reboot(host, is_running));
+            steps.push(reboot(host, upgrade.engine_runs()));
         }
-        let phase = if stops || steps.len() > 1 { PhaseName::Engine } else { PhaseName::Packages };
+        let phase = if upgrade.stops_containers() || steps.len() > 1 {
+            PhaseName::Engine
+        } else {
+            PhaseName::Packages
+        };
         let steps = steps.into_iter().map(|action| Step { node: name.clone(), action });
         phases.entry(phase).or_default().extend(steps);
     }
     judge_engines(view, found, scope, plan);
     if !waiting.is_empty() {
         let message = format!("{} must be rebooted afterwards: `boot.reboot` is `never`", join(&waiting));
-        plan.warn([Finding::new(
-            &waiting,
-            message,
-            format!(
-                "run `skep node reboot {}`",
-                Vec::from_iter(waiting.iter().map(|name| &*name.0)).join(" ")
-            ),
-        )]);
+        let names: Vec<_> = waiting.iter().map(|name| name.0.as_str()).collect();
+        plan.warn([Finding::new(&waiting, message, format!("run `skep node reboot {}`", names.join(" ")))]);
     }
     if let Some(steps) = phases.remove(&PhaseName::Engine) {
         plan.refusals.extend(sick::refusals(&sick, &steps));
@@ -128,6 +119,46 @@ pub fn upgrade(view: &ClusterView<'_>, found: &UpgradeFacts, scope: Scope) -> Pl
         draft.phases.clear();
     }
     draft.finish()
+}
+
+/// What one host gets.
+struct HostUpgrade<'a> {
+    host: &'a Host,
+    updates: BTreeMap<String, Update>,
+    /// Whether its engine has to restart, because it runs a program that an earlier upgrade has replaced.
+    is_outdated: bool,
+    /// Whether an earlier upgrade has left it without a working engine.
+    is_sick: bool,
+}
+
+impl HostUpgrade<'_> {
+    /// None if there is nothing to do.
+    fn action(&self) -> Option<Action> {
+        let repair = unfinished(self.host).is_some();
+        if self.updates.is_empty() && !repair {
+            return self.is_outdated.then(|| Action::Change(Change::Daemon(daemon::Change::restart())));
+        }
+        let restarts_engine = self.stops_containers() && (self.engine_runs() || self.is_sick);
+        Some(change(&self.updates, repair, restarts_engine))
+    }
+
+    fn packages(&self) -> impl Iterator<Item = &String> {
+        self.updates.keys().chain(unfinished(self.host).unwrap_or_default())
+    }
+
+    fn stops_containers(&self) -> bool {
+        self.is_outdated
+            || self.is_sick
+            || self.packages().any(|package| STOPPING.contains(&package.as_str()))
+    }
+
+    fn needs_reboot(&self) -> bool {
+        self.packages().any(|package| REBOOTING.iter().any(|start| package.starts_with(start)))
+    }
+
+    fn engine_runs(&self) -> bool {
+        matches!(self.host.facts.engine, Engine::Running(_) | Engine::Silent { .. })
+    }
 }
 
 /// Refuses a host whose sources name the next release. `apt-get upgrade` would keep half of its packages back.

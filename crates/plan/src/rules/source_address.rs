@@ -3,6 +3,8 @@
 //! The packets of overlay networks leave with the address that the kernel's route chooses. The other nodes drop them, or
 //! answer to the wrong address, although each port is open.
 
+use std::net::IpAddr;
+
 use ipnet::IpNet;
 use skep_inventory::model::{Inventory, Node};
 
@@ -18,17 +20,30 @@ pub fn finding(inventory: &Inventory, node: &Node, host: &Host) -> Option<Findin
     if inventory.nodes.len() < 2 {
         return None;
     }
-    let advertised: IpNet = advertise::current(node, &host.facts).ok()?;
-    let own = advertised.addr();
+    let own = advertise::current(node, &host.facts).ok()?.addr();
     let source = host.facts.surroundings.other_sources.get(&own)?;
-    let interface = &host.facts.network.iter().find(|interface| interface.has(own))?.name;
+    let route = route_from(own, host)?;
     let name = &node.name;
     let message =
         format!("{name} advertises {own}, but sends from {source}, so its tasks reach no other node");
     let help = format!(
         "take {source} off {name}, or write `advertise: {source}` to {name} and run `skep up`; until its next boot, this \
-         helps at once: `skep ssh {name} sudo ip route replace {} dev {interface} src {own}`",
-        advertised.trunc()
+         helps at once: `skep ssh {name} sudo {route}`"
     );
     Some(Finding::of(name, message, help))
+}
+
+/// The command that lets a host send from this address. None if the address is in none of its networks. The old route
+/// stays, because the kernel removes the new one together with the address.
+pub(crate) fn route_from(source: IpAddr, host: &Host) -> Option<String> {
+    let interfaces = host.facts.network.iter().filter(|interface| !advertise::is_containers(&interface.name));
+    let networks = interfaces.flat_map(|interface| {
+        let own =
+            interface.addresses.iter().filter_map(|(address, prefix)| IpNet::new(*address, *prefix).ok());
+        own.map(move |network| (network, interface))
+    });
+    let around = networks
+        .filter(|(network, _)| network.contains(&source) && network.prefix_len() < network.max_prefix_len());
+    let (network, interface) = around.max_by_key(|(_, interface)| interface.has(source))?;
+    Some(format!("ip route prepend {} dev {} src {source}", network.trunc(), interface.name))
 }

@@ -426,7 +426,7 @@ fn a_server_that_was_told_to_stop_is_never_finished() {
 fn a_task_on_a_lost_node_that_gets_no_successor_is_an_error() {
     let lost = with(with(task(1, 1, "running"), "NodeID", "n2"), "DesiredState", "shutdown");
     let seen = restarting(swarm(1, "", &[lost]), &json!({"Condition": "none"}));
-    let reason = "its task was stopped; its `restart_policy` allows no new task";
+    let reason = "0/1 running: its task was stopped; its `restart_policy` allows no new task";
     assert_eq!(health(&seen), (Condition::Failed, reason.to_owned()));
 }
 
@@ -436,7 +436,7 @@ fn the_only_node_on_which_a_service_fails_is_named() {
     let mut seen =
         swarm(2, "", &[task(1, 1, "running"), on_n2(2, "failed"), on_n2(3, "failed"), on_n2(4, "ready")]);
     seen.members[1].edit(|json| json["Status"]["State"] = "ready".into());
-    assert_eq!(health(&seen).1, "non-zero exit (3); it fails only on n2");
+    assert_eq!(health(&seen).1, "1/2 running: non-zero exit (3); it fails only on n2");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use skep_inventory::model::{NodeName, RebootPolicy, Role};
 
 use crate::cluster::AVAILABILITY_LABEL;
 use crate::plan::tests::{on_settled_hosts, titles};
-use crate::plan::{Plan, make};
+use crate::plan::{Plan, make, node_reboot};
 use crate::world::{World, know};
 
 const NODES: [(&str, Role); 4] =
@@ -75,8 +75,8 @@ fn nobody_is_rebooted_who_did_not_say_so() {
     let edits = ["kernel n1 enable the memory", "kernel n4 enable the memory"];
     for (when, allowed, help) in [
         (RebootPolicy::Ask, false, "`skep up --reboot` drains and reboots them"),
-        (RebootPolicy::Never, false, "reboot them one manager at a time"),
-        (RebootPolicy::Never, true, "reboot them one manager at a time"),
+        (RebootPolicy::Never, false, "`skep node reboot NODE…` reboots them in turn"),
+        (RebootPolicy::Never, true, "`skep node reboot NODE…` reboots them in turn"),
     ] {
         world.inventory.boot.reboot = when;
         world.choices.reboot = allowed;
@@ -300,4 +300,19 @@ fn the_node_on_which_skep_runs_is_not_rebooted() {
     );
     let [(message, help)] = told(&plan.warnings)[..] else { panic!("{:?}", plan.warnings) };
     assert!(message.starts_with("n1 needs a reboot") && help.contains("`sudo reboot`"), "{message}: {help}");
+}
+
+#[test]
+fn named_nodes_reboot_with_the_leader_last_or_not_at_all() {
+    let named =
+        |world: &World, nodes: [&str; 2]| node_reboot::reboot(&world.view(), &nodes.map(NodeName::from));
+    let turn = |node| ["drain", "reboot", "make available"].map(|step| format!("kernel {node} {step}"));
+    assert_eq!(turns(&named(&swarm(&[]), ["n1", "n4"])), [turn("n4"), turn("n1")].concat());
+
+    let short =
+        know(swarm(&[]), "id-n2", |node| node.reachability = Some("unreachable".to_owned())).off("n2");
+    for (nodes, why) in [(["n3", "n4"], "2 of 3 managers answer"), (["n2", "n4"], "cannot reboot it")] {
+        let plan = named(&short, nodes);
+        assert!(plan.is_empty() && plan.refusals[0].message.contains(why), "{plan:?}");
+    }
 }

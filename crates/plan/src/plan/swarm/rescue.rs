@@ -16,6 +16,7 @@ use crate::cluster::{ClusterView, Finding, Host, advertise, disk, join, leaderle
 use crate::plan::swarm::secrets::through_manager;
 use crate::plan::swarm::{SwarmAction, addresses};
 use crate::plan::{Phase, PhaseName, Plan, Step, in_turn};
+use crate::rules::source_address;
 
 /// Copies the state of one manager. Its engine stops for that, so it is not the leader if there are others.
 pub fn backup(view: &ClusterView<'_>) -> Plan {
@@ -77,9 +78,12 @@ pub fn restore(view: &ClusterView<'_>, backup: &Manifest, locked: bool, node: &N
     let has_one = advertise::own(&host.facts.network).filter(|own| own.addr().is_ipv4()).count() == 1;
     if !has_one && !has_address.into_iter().any(|(address, _)| address.to_string() == backup.address) {
         let address = &backup.address;
+        // Without the route, its tasks would reach no other node.
+        let route = address.parse().ok().and_then(|address| source_address::route_from(address, host));
+        let route = route.map(|route| format!(", `{route}`")).unwrap_or_default();
         refusals.push(Finding::of(node,
             format!("{node} does not have the address {address}, at which the swarm of the backup looks for its manager"),
-            format!("give {node} this address as a second one: `ip addr add {address}/32 dev eth0`; remove it after the restore, and run `skep up`"),
+            format!("give {node} this address as a second one: `ip addr add {address}/32 dev eth0`{route}; remove it after the restore, and run `skep up`"),
         ));
     }
     match host.engine().map(|running| &running.version) {

@@ -504,3 +504,15 @@ fn changes_are_those_that_the_receipts_reverse() {
     let back = file::Change { path: "/etc/x".into(), before: Some(state("ours")), after: None };
     assert_eq!(steps, [crate::plan::Action::Change(Change::File(back))]);
 }
+
+#[test]
+fn only_packages_that_the_undo_does_not_downgrade_keep_their_new_version() {
+    let replaced = ["docker.io", "libc6"].map(|name| (name.to_owned(), "1".to_owned())).into();
+    let receipt =
+        packages::Receipt { replaced, chosen: ["docker.io".to_owned()].into(), ..Default::default() };
+    let run = past_run(vec![("n1", PhaseName::Engine, PastAction::Change(Receipt::Packages(receipt)))]);
+    let plan = undo(&run, &as_left(World::new("home").manager("n1"), &run));
+    let kept: Vec<_> =
+        plan.warnings.iter().map(|it| &it.message).filter(|it| it.contains("keeps its new")).collect();
+    assert_eq!(kept, ["n1: libc6 was 1 before that run, and keeps its new version"]);
+}

@@ -40,5 +40,6 @@ fn refusal(sick: &NodeName, others: &[NodeName]) -> Finding {
         "bring {sick} back first: `skep status` shows why it is down, and /var/log/apt/history.log there has its old versions; \
          once the sources have a fixed version, this command gives it to {sick} first"
     );
-    Finding::of(sick, message, help)
+    // It also holds with a `--limit` that leaves the sick node out.
+    Finding::new(others, message, help)
 }

@@ -221,7 +221,7 @@ fn options_that_would_stop_a_running_engine_are_not_written() {
 #[test]
 fn no_swarm_is_made_on_a_root_that_forgets_it() {
     for (own_disk, is_refused) in [("/var/lib/docker", false), ("/srv", true)] {
-        let mut world = World::new("home").manager("n1");
+        let mut world = on_bare_hosts(World::new("home").manager("n1"));
         let file_systems =
             [("/", "overlay"), (own_disk, "ext4")].map(|(at, kind)| (at.into(), kind.to_owned()));
         world.facts_mut("n1").engine_setup.file_systems = file_systems.into();

@@ -468,7 +468,10 @@ fn labels_that_differ_are_set_and_others_stay() {
     });
     let plan = plan(&world);
     assert_eq!(short(&plan.steps), [""; 0]);
-    assert_eq!(short(&plan.labels), ["n1 label id-n1 skep.node=n1", "n2 label id-n2 disk=ssd"]);
+    assert_eq!(
+        short(&plan.labels),
+        ["n1 label id-n1 skep.node=n1", r#"n2 label id-n2 disk=ssd skep.labels=["disk"]"#]
+    );
 }
 
 #[test]
