@@ -87,6 +87,12 @@ pub(super) fn is_final(words: &str) -> bool {
         || words.matches("retrying after").count() >= 4
 }
 
+/// Whether restic has found the target full, and a backup cannot succeed. restic 0.18 sometimes hangs after it has said so.
+pub(super) fn stays_full(words: &str) -> bool {
+    let has_given_up = words.contains(") failed: ");
+    Cause::of(words) == Some(Cause::Full) && has_given_up
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -105,5 +111,13 @@ mod tests {
         ] {
             assert_eq!(Cause::of(words), cause, "{words}");
         }
+    }
+
+    #[test]
+    fn a_backup_ends_once_restic_has_given_up_a_file_for_lack_of_room() {
+        assert!(stays_full("Save(<data/e88cf38f9c>) failed: sftp: no space left on device"));
+        assert!(!stays_full(
+            "Save(<data/e88cf38f9c>) returned error, retrying after 1s: no space left on device"
+        ));
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::cause::is_final;
+use super::cause::{is_final, stays_full};
 use super::files::{has_changed_since, has_files_outside};
 use super::folders::is_remote;
 use super::owner::{Owner, Tagged};
@@ -274,7 +274,7 @@ impl<'h> Restic<'h> {
         let left_out =
             volume.left_out().iter().map(|inner| format!("--exclude={}", escaped(&real.join(inner))));
         let command = command.args(left_out).args(["--", &name.to_string_lossy()]).folder(folder);
-        let output = command.run().map_err(|fault| self.fault(node, &fault.cause))?;
+        let output = command.until(stays_full).run().map_err(|fault| self.fault(node, &fault.cause))?;
         let Some(snapshot) = summary(&output.stdout) else { return Err(self.fault(node, &cause(&output))) };
         let is_whole = match pass {
             _ if output.status != INCOMPLETE => output.success(),
