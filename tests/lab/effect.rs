@@ -40,7 +40,7 @@ fn import(bench: &Bench, node: &str, name: &str) {
     bench.on(node, &format!("cd /; tar -c bin lib $(ls -d lib64) | docker import - {name}"));
 }
 
-/// A server that ends with 0 when it is told to stop. `rest` has more keys of the service.
+/// A server that ends with 0 on SIGTERM. `rest` has more keys of the service.
 fn server(name: &str, deploy: &str, rest: &str) -> String {
     let command = "[sh, -c, 'trap exit TERM; while sleep 0.2; do test ! -e /host/poison || exit 3; done']";
     format!(
