@@ -7,6 +7,7 @@
 mod grant;
 mod predecessor;
 mod replug;
+mod signals;
 
 use std::ffi::OsString;
 use std::fs;
@@ -40,7 +41,11 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         ([REPLUG], _) => return replug::restart_stale(),
         ([.., id], Some(bundle)) if words.contains(&"create") => drop(prepare(bundle, id)),
         ([.., id], Some(process)) if words.contains(&"exec") => drop(give_groups(process, id)),
-        ([.., id], _) if words.contains(&"delete") => replug::forget(id),
+        ([.., id, signal], _) if words.contains(&"kill") => drop(signals::note(id, signal)),
+        ([.., id], _) if words.contains(&"delete") => {
+            replug::forget(id);
+            signals::forget(id);
+        }
         _ => {}
     }
     let error = real_runc().map(|runc| Command::new(runc).args(arguments).exec());
@@ -52,6 +57,11 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
 pub(crate) fn has_one_writer() -> bool {
     let listed = fs::read_to_string(LIST).unwrap_or_default();
     listed.lines().any(|line| line == ONE_WRITER) && Path::new(WRAPPER).is_file()
+}
+
+/// The file of a container in a folder of notes. None unless the ID is one of the engine.
+fn note_of(folder: &str, id: &str) -> Option<PathBuf> {
+    (!id.is_empty() && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then(|| Path::new(folder).join(id))
 }
 
 fn prepare(bundle: &Path, id: &str) -> Option<()> {

@@ -72,8 +72,9 @@ fn broken() {
     bench.on("n3", "cd / && tar -c bin lib $(ls -d lib64) | docker import - localhost/app");
     bench.on(
         "n2",
-        "docker service create -q --name db --constraint node.labels.skep.node==n3 --stop-grace-period 1s \
-         --mount type=bind,src=/usr,dst=/usr,ro --no-resolve-image localhost/app sleep infinity",
+        "docker service create -q --name db --constraint node.labels.skep.node==n3 --stop-grace-period 40s \
+         --mount type=bind,src=/usr,dst=/usr,ro --mount type=bind,src=/srv,dst=/srv --no-resolve-image localhost/app \
+         sh -c 'trap \"sleep 15; touch /srv/saved; exit\" TERM; sleep infinity & wait'",
     );
     let old = bench.on("n3", "docker ps -q");
     bench.on("n2", "docker node promote n3");
@@ -84,6 +85,7 @@ fn broken() {
     bench.settles_to("n2", "docker service ls --format '{{.Replicas}}'", "1/1");
     let running = bench.on("n3", "docker ps -q");
     assert!(running.lines().count() == 1 && running != old, "{old} {running}");
+    bench.on("n3", "test -e /srv/saved");
 }
 
 fn replaced() {

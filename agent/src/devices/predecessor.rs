@@ -4,7 +4,7 @@
 //! successors at the same moment. In an update, it waits only one minute for a task to stop. This reads the engine's files,
 //! because the engine is waiting for runc.
 
-use std::fs;
+use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -12,38 +12,84 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use skep_docker::ContainerFile;
 
+use super::signals;
+
 /// An engine takes a task out of its load balancers for two seconds before it stops it. One that still runs undisturbed
 /// after this time is meant to, as with `start-first`.
 const UNTIL_STOP: Duration = Duration::from_secs(6);
 
-/// The engine kills a task after its grace period. But old engines also note any other signal as a stop.
+/// The engine kills a task after its grace period, but does not note that period in the container.
 pub const USUAL_WAIT: Duration = Duration::from_secs(300);
 
-/// The label of a container whose grace period is longer than [`USUAL_WAIT`]. Its value is in seconds.
+/// The label with the grace period of a container in seconds, if the wrapper needs that.
 pub const GRACE_LABEL: &str = "skep.grace";
 
 /// How long a killed task may take to end.
 const UNTIL_GONE: Duration = Duration::from_secs(30);
 
+/// How long a task may take to run after its own wait.
+const UNTIL_START: Duration = Duration::from_secs(30);
+
 /// Returns when the container with this configuration may start.
 pub(super) fn wait(config: &Value, id: &str) -> Option<()> {
     let folder = own_folder(config, id)?;
-    let (own, began) = (read(folder)?, Instant::now());
-    let own =
-        Some(ContainerFile(&own)).filter(|own| own.slot().is_some() && written(*own).next().is_some())?;
-    let mut others: Vec<PathBuf> =
-        fs::read_dir(folder.parent()?).ok()?.flatten().map(|it| it.path()).collect();
-    loop {
-        others.retain(|other| {
-            let holds_back = |file: Value| {
-                let other = ContainerFile(&file);
-                other.pid().is_some_and(|pid| Path::new(&format!("/proc/{pid}")).exists())
-                    && began.elapsed() < patience(own, other)
-            };
-            other != folder && read(other).is_some_and(holds_back)
-        });
-        others.first()?;
+    let own = read(folder)?;
+    let own = ContainerFile(&own);
+    if own.slot().is_none() || written(own).next().is_none() {
+        return None;
+    }
+    let folders = fs::read_dir(folder.parent()?).ok()?.flatten().map(|entry| entry.path());
+    let mut others: Vec<_> = folders.filter(|other| other != folder).map(OtherContainer::new).collect();
+    others.retain_mut(|other| other.holds_back(own));
+    // Only tasks that come later see this lock, so two never wait for each other.
+    let _lock = File::open(folder).inspect(|folder| drop(folder.lock()));
+    while !others.is_empty() {
         sleep(Duration::from_millis(100));
+        others.retain_mut(|other| other.holds_back(own));
+    }
+    Some(())
+}
+
+/// A container that may be the predecessor.
+struct OtherContainer {
+    folder: PathBuf,
+    /// Whether it has waited in the wrapper too, and does not run yet.
+    is_starting: bool,
+    /// Since when it is known to start, or to run.
+    since: Instant,
+}
+
+impl OtherContainer {
+    fn new(folder: PathBuf) -> Self {
+        Self { folder, is_starting: false, since: Instant::now() }
+    }
+
+    fn holds_back(&mut self, new: ContainerFile<'_>) -> bool {
+        let Some(file) = read(&self.folder) else { return false };
+        let other = ContainerFile(&file);
+        let patience = patience(new, other);
+        if patience.is_zero() {
+            return false;
+        }
+        if self.is_waiting() {
+            self.is_starting = true;
+            self.since = Instant::now();
+            return true;
+        }
+        if !other.pid().is_some_and(|pid| Path::new(&format!("/proc/{pid}")).exists()) {
+            let has_failed = other.exit_code().is_some_and(|code| code != 0);
+            return self.is_starting && !has_failed && self.since.elapsed() < UNTIL_START;
+        }
+        if self.is_starting {
+            self.is_starting = false;
+            self.since = Instant::now();
+        }
+        self.since.elapsed() < patience
+    }
+
+    fn is_waiting(&self) -> bool {
+        File::open(&self.folder)
+            .is_ok_and(|folder| matches!(folder.try_lock_shared(), Err(TryLockError::WouldBlock)))
     }
 }
 
@@ -74,11 +120,14 @@ fn patience(new: ContainerFile<'_>, other: ContainerFile<'_>) -> Duration {
         // The service or its stack may have a new name.
         Some(_) => other.program() == new.program(),
     };
-    match is_predecessor && written(new).any(|own| written(other).any(|it| it == own)) {
-        true if other.was_told_to_stop() => until_end(new).max(until_end(other)),
-        true => UNTIL_STOP,
-        false => Duration::ZERO,
+    if !is_predecessor || !written(new).any(|own| written(other).any(|it| it == own)) {
+        return Duration::ZERO;
     }
+    if was_told_to_stop(other) { until_end(new).max(until_end(other)) } else { UNTIL_STOP }
+}
+
+fn was_told_to_stop(task: ContainerFile<'_>) -> bool {
+    task.has_got_a_signal() && !signals::are_harmless(&signals::noted(task.id()), task.stop_signal())
 }
 
 /// How long a task may still run after it was told to stop.

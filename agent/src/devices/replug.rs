@@ -1,30 +1,27 @@
 //! Finds containers whose device was plugged in again. They still have the old one, which is dead.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use super::grant::{Granted, below};
+use super::{GRACE_LABEL, note_of};
 use crate::host::Host;
 
 /// Has a file for each container with devices, until runc deletes the container.
 const NOTES: &str = "/run/skep-devices";
 
-fn file(id: &str) -> Option<PathBuf> {
-    (!id.is_empty() && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then(|| Path::new(NOTES).join(id))
-}
-
 pub(super) fn note(id: &str, granted: &[Granted]) -> Option<()> {
     fs::create_dir_all(NOTES).ok()?;
-    fs::write(file(id)?, serde_json::to_vec(granted).ok()?).ok()
+    fs::write(note_of(NOTES, id)?, serde_json::to_vec(granted).ok()?).ok()
 }
 
 pub(super) fn noted(host: &Host, id: &str) -> Option<Vec<Granted>> {
-    serde_json::from_slice(&host.read(file(id)?).ok()??).ok()
+    serde_json::from_slice(&host.read(note_of(NOTES, id)?).ok()??).ok()
 }
 
 pub(super) fn forget(id: &str) {
-    let _ = file(id).map(fs::remove_file);
+    let _ = note_of(NOTES, id).map(fs::remove_file);
 }
 
 /// Each such container, with the source of its bind.
@@ -43,10 +40,17 @@ pub(super) fn restart_stale() -> ExitCode {
     let host = Host::real();
     for (id, _) in stale(&host) {
         let unit = format!("--unit=skep-replug-{id:.12}");
-        let verb = format!(
-            "if docker inspect -f '{{{{.Config.Labels}}}}' {id} | grep -q com.docker.swarm.task; then docker stop {id}; fi"
+        let _ = host.run(
+            "systemd-run",
+            &["--quiet", "--collect", "--no-block", &unit, "sh", "-c", &stop_if_task(&id)],
         );
-        let _ = host.run("systemd-run", &["--quiet", "--collect", "--no-block", &unit, "sh", "-c", &verb]);
     }
     ExitCode::SUCCESS
+}
+
+/// The script has no `$`, which systemd would replace. It prints no time for a container that is not a task.
+fn stop_if_task(id: &str) -> String {
+    let label = |key: &str| format!("(index .Config.Labels \"{key}\")");
+    let seconds = format!("and {} (or {} 10)", label("com.docker.swarm.task.id"), label(GRACE_LABEL));
+    format!("docker inspect -f '{{{{{seconds}}}}}' {id} | xargs -r docker stop {id} -t")
 }

@@ -37,8 +37,18 @@ impl<'a> ContainerFile<'a> {
         [image, text(&self.0["Path"])].into_iter().chain(texts(&self.0["Args"])).collect()
     }
 
-    /// Whether the engine has sent it the signal to stop.
-    pub fn was_told_to_stop(self) -> bool {
+    /// Its ID.
+    pub fn id(self) -> &'a str {
+        text(&self.0["ID"])
+    }
+
+    /// The name or the number of its signal to stop.
+    pub fn stop_signal(self) -> &'a str {
+        self.0["Config"]["StopSignal"].as_str().unwrap_or("SIGTERM")
+    }
+
+    /// Whether the engine has sent it any signal since its start.
+    pub fn has_got_a_signal(self) -> bool {
         self.0["HasBeenManuallyStopped"] == true
     }
 

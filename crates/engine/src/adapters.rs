@@ -1,4 +1,4 @@
-//! Promised methods that return raw JSON. Rust wants a method in the crate of its type; all other adapters are in
+//! Promised methods that have a successor. Rust wants a method in the crate of its type; all other adapters are in
 //! `src/adapters/`. The program calls none of them.
 
 // So clippy fails if the program calls one, and users of the library get no warning.
@@ -14,6 +14,11 @@ impl Api {
     /// Lists the services, tasks and nodes. The engine must be a manager.
     pub async fn running(&self) -> Result<Observed, Error> {
         self.task_snapshot().await.map(Observed::from)
+    }
+
+    /// Stops the tasks of an earlier membership, without their grace periods.
+    pub async fn stop_left_tasks(&self) -> Result<(), Error> {
+        self.stop_former_tasks(self).await
     }
 
     /// The networks of the swarm.

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_docker::{Container, StoredImage, request};
+use skep_docker::{Container, Service, StoredImage, request};
 use tokio::time::sleep;
 
-use super::{Api, Error};
+use super::{Api, Error, query};
 
 /// The answer if a container is in the wanted state already.
 const NOT_MODIFIED: u16 = 304;
@@ -30,24 +30,35 @@ impl Api {
 
     /// Stops a container for good: it loses its restart policy first, so no reboot starts it again.
     pub async fn retire(&self, id: &str) -> Result<(), Error> {
+        self.retire_within(id, None).await
+    }
+
+    /// Without `grace`, the container gets its own time to stop.
+    async fn retire_within(&self, id: &str, grace: Option<Duration>) -> Result<(), Error> {
         self.set_restart_policy(id, "no").await?;
+        let verb = grace.map_or("stop".to_owned(), |grace| format!("stop?t={}", grace.as_secs()));
         // Its grace period may be longer than the limit of a request.
-        self.limits
-            .drained("stop a container", async || match self.turn("stop a container", id, "stop").await {
-                Err(Error::Timeout { .. }) => Ok(None),
-                other => other.map(Some),
-            })
-            .await
+        let stop = async || match self.turn("stop a container", id, &verb).await {
+            Err(Error::Timeout { .. }) => Ok(None),
+            other => other.map(Some),
+        };
+        self.limits.drained("stop a container", stop).await
     }
 
     /// Stops the tasks of an earlier membership. An engine whose swarm mode has failed leaves without stopping them, and
-    /// they would run beside their successors. Only for an engine that is in no swarm.
-    pub async fn stop_left_tasks(&self) -> Result<(), Error> {
-        let all = self.all_containers().await?;
-        for task in all.iter().filter(|one| one.service().is_some() && one.is_alive()) {
-            self.retire(task.id()).await?;
+    /// they would run beside their successors. Only for an engine that is in no swarm. Only `manager` knows their grace periods.
+    pub async fn stop_former_tasks(&self, manager: &Api) -> Result<(), Error> {
+        for task in self.all_containers().await?.iter().filter(|one| one.is_alive()) {
+            let Some(service) = task.service() else { continue };
+            self.retire_within(task.id(), manager.grace_period(service).await).await?;
         }
         Ok(())
+    }
+
+    async fn grace_period(&self, service: &str) -> Option<Duration> {
+        let service =
+            Service::from(self.get("read a service", &format!("/services/{}", query(service))).await.ok()?);
+        service.spec().template().stop_grace_period()
     }
 
     /// Gives a container this restart policy, and starts it.

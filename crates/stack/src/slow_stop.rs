@@ -12,6 +12,9 @@ use super::writers::ALLOWED;
 /// How long the swarm waits for a task to stop.
 const SWARM_WAITS: Duration = Duration::from_secs(60);
 
+/// How long an engine waits for a task that something else than the swarm stops.
+pub const ENGINE_WAITS: Duration = Duration::from_secs(10);
+
 /// The grace period of a service, if only the wrapper around runc keeps its tasks apart.
 pub fn risky_grace(spec: &Spec) -> Option<Duration> {
     let has_files = written_data(spec).next().is_some();
@@ -24,11 +27,19 @@ pub fn risky_grace(spec: &Spec) -> Option<Duration> {
     spec.template().stop_grace_period().filter(|grace| *grace > SWARM_WAITS)
 }
 
-/// Lets the wrapper know a grace period that is longer than its usual wait. The engine does not note it in the container.
+/// Lets the wrapper know a grace period if it needs that. The engine does not note it in the container.
 pub(super) fn label_long_grace(spec: &mut Spec) {
-    if let Some(grace) = risky_grace(spec).filter(|grace| *grace > USUAL_WAIT) {
+    let Some(grace) = spec.template().stop_grace_period() else { return };
+    let outlasts_wait = grace > USUAL_WAIT && risky_grace(spec).is_some();
+    // The wrapper stops a task whose device was plugged in again.
+    let outlasts_replug = grace > ENGINE_WAITS && binds_a_device(spec);
+    if outlasts_wait || outlasts_replug {
         spec.set_container_label(GRACE_LABEL, &grace.as_secs().to_string());
     }
+}
+
+fn binds_a_device(spec: &Spec) -> bool {
+    spec.mounts().filter_map(|mount| mount.bound_path()).any(|path| path.starts_with("/dev/"))
 }
 
 #[cfg(test)]
@@ -65,6 +76,18 @@ mod tests {
             label_long_grace(Spec::of_mut(&mut spec));
             assert_eq!(spec.to_string().contains(r#""skep.grace":"600""#), is_labelled);
             assert_eq!(spec.to_string().contains(GRACE_LABEL), is_labelled);
+        }
+    }
+
+    #[test]
+    fn a_task_with_a_device_gets_its_grace_period_at_a_replug() {
+        for (grace, is_labelled) in [("10s", false), ("30s", true)] {
+            let mut spec = spec(&format!("stop_grace_period: {grace}, volumes: ['/dev/ttyUSB0:/dev/stick']"));
+            label_long_grace(Spec::of_mut(&mut spec));
+            assert_eq!(
+                Spec::of(&spec).template().container_labels().get(GRACE_LABEL),
+                is_labelled.then_some("30")
+            );
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::{ConfigKind, duration};
+use crate::Labels;
 use crate::json::{items, text, texts};
 
 view! {
@@ -21,6 +22,11 @@ impl<'a> Template<'a> {
     /// `USER` or `USER:GROUP`. Empty for that of the image.
     pub fn user(self) -> &'a str {
         text(&self.container()["User"])
+    }
+
+    /// The labels of its containers.
+    pub fn container_labels(self) -> Labels<'a> {
+        Labels(&self.container()["Labels"])
     }
 
     /// The names and the values of its variables.

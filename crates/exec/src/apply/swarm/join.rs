@@ -124,7 +124,7 @@ impl Attempt<'_> {
                 own.await_active().await?;
             } else {
                 if own.local().await?.state == SwarmState::Inactive {
-                    own.api().stop_left_tasks().await?;
+                    own.api().stop_former_tasks(manager.api()).await?;
                 }
                 let tokens = manager.tokens().await?;
                 let token = if role == Role::Manager { tokens.manager } else { tokens.worker };

@@ -24,7 +24,7 @@ impl Attempt<'_> {
         }
         if local.node_id == node_id {
             self.own.leave(false).await?;
-            self.own.api().stop_left_tasks().await?;
+            self.own.api().stop_former_tasks(manager.api()).await?;
         }
         manager.remove_node(node_id, local.node_id == node_id).await?;
         Ok(record.map(|record| receipt(&record, &local)))
