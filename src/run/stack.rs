@@ -7,6 +7,7 @@ mod folders;
 pub(super) mod hosts;
 pub(crate) mod import;
 mod labels;
+mod log_ends;
 pub(crate) mod logs;
 pub(crate) mod merged_logs;
 mod new_folder;

@@ -6,11 +6,15 @@ use clap::Args;
 use jiff::Timestamp;
 use regex_lite::Regex;
 use serde_json::json;
+use skep_base::words::list;
+use skep_docker::{Member, Service, SwarmSnapshot};
 use skep_event::Command;
 use skep_exec::apply::stack::{LogRange, Manager, logs};
+use skep_stack::tasks::task_name;
 use skep_view::report::{Printer, Tone, printable};
 use skep_watch::details::LogLine;
 
+use super::log_ends::LogEnds;
 use super::merged_logs::{MergedLogs, Next};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
@@ -56,20 +60,25 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLogs)?;
     let (session, manager, observed) = manager::connect(&run).await?;
+    let observed = Arc::new(observed);
     let services = select::services(&observed, &arguments.stack, &arguments.services)?;
     let range = LogRange { tail: arguments.tail, since: arguments.since, follow: arguments.follow };
-    let (mut sessions, mut opened) = (vec![session], Vec::new());
-    for (number, service) in services.into_iter().enumerate() {
+    let ends = LogEnds::read(&manager, &services, range).await;
+    let mut sessions = vec![session];
+    let mut opened = Vec::new();
+    for (number, service) in services.iter().enumerate() {
         if number / LOGS_PER_CONNECTION == sessions.len() {
             sessions.push(manager::connect(&run).await?.0);
         }
         let own = Manager::new(&sessions[number / LOGS_PER_CONNECTION]);
         opened.push((service.name().to_owned(), logs(own.api(), service.id(), range).await?));
     }
-    let mut merged = MergedLogs::new(opened, range, arguments.grep.clone(), (manager, Arc::new(observed)));
+    let mut merged = MergedLogs::new(opened, range, arguments.grep.clone(), (manager, Arc::clone(&observed)));
+    merged.ends = ends;
     let printer = common.printer();
-    let print =
-        |lines: Vec<LogLine>| lines.iter().for_each(|line| printer.result(&shown(line, arguments, &printer)));
+    let print = |lines: Vec<LogLine>| {
+        lines.iter().for_each(|line| printer.result(&shown(line, arguments, &observed, &printer)))
+    };
     let ended = loop {
         let next = tokio::select! {
             next = merged.next() => next,
@@ -86,16 +95,40 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
         session.finish().await;
     }
     ended.map_err(|why| Failure::failed(why).help("`skep status` shows whether all nodes are up"))?;
+    if !run.stop.is_asked() {
+        check_ends(&merged.ends, &services, &observed)?;
+    }
     Ok(exit::OK)
+}
+
+/// Fails if the engine has not sent the last line of a task.
+fn check_ends(ends: &LogEnds, services: &[&Service], swarm: &SwarmSnapshot) -> Result<(), Failure> {
+    let mut damaged = Vec::new();
+    for service in services {
+        for task in swarm.tasks_of(service).filter(|task| ends.misses(task.id())) {
+            let node = swarm.member_of(task).map_or("?", Member::name);
+            damaged.push(format!("{}@{node}", task_name(service.name(), task)));
+        }
+    }
+    if damaged.is_empty() {
+        return Ok(());
+    }
+    let message =
+        format!("lines of {} are missing: the log is damaged, as after a power cut", list(&damaged));
+    Err(Failure::failed(message)
+        .help("`--tail NUMBER` prints the last lines, if they all come after the damage"))
 }
 
 fn shown(
     LogLine { at, task, node, text, is_error }: &LogLine,
     arguments: &Logs,
+    swarm: &SwarmSnapshot,
     printer: &Printer,
 ) -> String {
     if printer.json() {
-        return json!({ "task": task, "node": node, "text": text, "error": is_error, "time": at })
+        let host =
+            swarm.members.iter().find(|member| member.name() == node).map_or(&**node, Member::hostname);
+        return json!({ "task": task, "node": host, "node_name": node, "text": text, "error": is_error, "time": at })
             .to_string();
     }
     let local = || at.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T%.3f ").to_string();

@@ -15,6 +15,8 @@ use skep_stack::tasks::task_name;
 use skep_watch::details::LogLine;
 use tokio::time::{Instant, sleep_until};
 
+use super::log_ends::{LogEnds, TASK};
+
 /// How long new lines wait for earlier ones from other nodes.
 const SORTING: Duration = Duration::from_millis(500);
 
@@ -50,6 +52,8 @@ pub(crate) struct MergedLogs {
     /// The name and the node of each task, by its ID.
     origins: BTreeMap<String, (String, String)>,
     lines: Vec<LogLine>,
+    /// The lines that must still come, as far as they are known.
+    pub(super) ends: LogEnds,
 }
 
 impl MergedLogs {
@@ -68,9 +72,19 @@ impl MergedLogs {
             Some(((service.clone(), log.next().await?), (service, log)))
         };
         let logs = stream::select_all(logs.into_iter().map(|log| stream::unfold(log, next).boxed()));
-        let (begun, due, (origins, lines)) =
-            (Timestamp::now(), Instant::now() + silence.0, Default::default());
-        Self { logs, manager, swarm, follows: range.follow, wanted, silence, begun, due, origins, lines }
+        Self {
+            logs,
+            manager,
+            swarm,
+            follows: range.follow,
+            wanted,
+            begun: Timestamp::now(),
+            due: Instant::now() + silence.0,
+            silence,
+            origins: BTreeMap::new(),
+            lines: Vec::new(),
+            ends: LogEnds::default(),
+        }
     }
 
     pub(crate) async fn next(&mut self) -> Next {
@@ -100,6 +114,7 @@ impl MergedLogs {
     }
 
     async fn add(&mut self, service: &str, line: Line) {
+        self.ends.note(&line);
         let at = line.time.unwrap_or_default();
         // The lines of the past come task by task, so they are sorted as a whole.
         let is_past = at < self.begun && Timestamp::now() < self.begun + SILENCE;
@@ -114,8 +129,8 @@ impl MergedLogs {
 
     /// The task that printed a line, and its node. Asks the manager about a task that is new.
     async fn origin(&mut self, service: &str, line: &Line) -> (String, String) {
-        let [task, node] = ["com.docker.swarm.task.id", "com.docker.swarm.node.id"]
-            .map(|label| line.labels.get(label).map_or("", String::as_str));
+        let [task, node] =
+            [TASK, "com.docker.swarm.node.id"].map(|label| line.labels.get(label).map_or("", String::as_str));
         if !self.origins.contains_key(task) {
             if self.swarm.tasks.iter().all(|known| known.id() != task)
                 && let Ok(now) = self.manager.apart().task_snapshot().await
@@ -123,7 +138,7 @@ impl MergedLogs {
                 self.swarm = Arc::new(now);
             }
             let member = self.swarm.members.iter().find(|member| member.id() == node);
-            let node = member.map(Member::hostname).filter(|name| !name.is_empty()).unwrap_or("?");
+            let node = member.map(Member::name).filter(|name| !name.is_empty()).unwrap_or("?");
             let known = self.swarm.tasks.iter().find(|known| known.id() == task);
             let name = known.map_or_else(|| service.to_owned(), |known| task_name(service, known));
             self.origins.insert(task.to_owned(), (name, node.to_owned()));
