@@ -5,6 +5,7 @@ mod hosts;
 mod read;
 mod stacks;
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use ring::hmac::{HMAC_SHA256, Key};
@@ -88,9 +89,8 @@ async fn say_differences(reconciler: &Reconciler) -> Result<(), Failure> {
         ledger.commit.iter().for_each(|commit| say_waiting(reconciler, commit));
         let differences = ledger.differences(&swarm);
         differences.iter().for_each(|(service, standing)| reconciler.say(&format!("{service} {standing}")));
-        if differences.values().any(|standing| *standing == Standing::ChangedByHand) {
-            reconciler.say(Standing::APPLY_AGAIN);
-        }
+        let helps: BTreeSet<_> = differences.into_values().filter_map(Standing::help).collect();
+        helps.into_iter().for_each(|help| reconciler.say(help));
     }
     Ok(())
 }
@@ -136,8 +136,10 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
         let files = &read::files(reconciler, repository, &mut checkout, &ledger).await?;
         let waiting = ledger.commit.as_ref().map_or(&[][..], |commit| &commit.waiting);
         let compared = Some(compare::records(reconciler, files, key, &id, waiting).await?);
-        let note =
-            |ledger: &mut Ledger| ledger.commit.iter_mut().for_each(|it| it.compared.clone_from(&compared));
+        let note = |ledger: &mut Ledger| {
+            ledger.commit.iter_mut().for_each(|it| it.compared.clone_from(&compared));
+            ledger.forget_compared();
+        };
         reconciler.note(note).await?;
         let was_open = std::mem::replace(&mut ledger, reconciler.ledger().await?).has_open_services();
         // If the last of them runs now, one more try deploys nothing, and replaces the old result.
@@ -186,6 +188,10 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
     if !reconciler.scope.again {
         say_waiting(reconciler, &record);
     }
-    reconciler.note(|ledger| ledger.commit = Some(record.clone())).await?;
+    let note = |ledger: &mut Ledger| {
+        ledger.commit = Some(record.clone());
+        ledger.forget_compared();
+    };
+    reconciler.note(note).await?;
     Ok(code)
 }

@@ -136,6 +136,9 @@ async fn update(daemon: &Daemon, journal: &Arc<Journal>, mut asked: tokio::signa
                 daemon.add(Due { scope: Scope::ALL, hints: Vec::new() });
             }
             () = sleep_until(retry.unwrap_or(regular)), if retry.is_some() => {}
+            () = standby::change_of_duty(&daemon.installation, last.acting.as_ref()) => {
+                daemon.add(Due { scope: Scope::ALL, hints: Vec::new() });
+            }
             () = daemon.arrived.notified() => {}
         }
         let due = std::mem::take(&mut *locked(&daemon.due));

@@ -7,13 +7,15 @@ use hyper::{Request, StatusCode, Uri};
 use skep_docker::Member;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Installation;
 use super::listener::Reply;
 
 /// How long the engine may take to list the nodes. Without a leader, it does not answer.
 const TIME_LIMIT: Duration = Duration::from_secs(4);
+/// How often several instances check which of them acts.
+const DUTY_CHECK: Duration = Duration::from_secs(5);
 const READY: &str = "ready";
 const DRAINED: &str = "drained";
 
@@ -63,6 +65,21 @@ pub(super) async fn duty(Installation { node, settings }: &Installation) -> Resu
         }
     }
     Ok(Duty::Acts)
+}
+
+/// Returns when another node acts than `acting`, which is None for this one. After a power cut, the first may boot last.
+pub(super) async fn change_of_duty(installation: &Installation, acting: Option<&NodeName>) {
+    if installation.settings.policy.on.len() < 2 {
+        return std::future::pending().await;
+    }
+    loop {
+        sleep(DUTY_CHECK).await;
+        match duty(installation).await {
+            Ok(Duty::Acts) if acting.is_some() => return,
+            Ok(Duty::StandsBy(node, _)) if acting != Some(&node) => return,
+            Ok(_) | Err(_) => {}
+        }
+    }
 }
 
 fn member<'m>(members: &'m [Member], name: &NodeName) -> Option<&'m Member> {

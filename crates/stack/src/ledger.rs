@@ -44,6 +44,9 @@ pub struct Ledger {
     /// Since when some images cannot be looked up, and why.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unchecked: Option<(Timestamp, String)>,
+    /// The [`fingerprint`] of what skep itself has last made of a service, until that is as committed. None if it has removed it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub sent: BTreeMap<String, Option<String>>,
 }
 
 /// The result of the last commit.

@@ -1,6 +1,6 @@
 //! `skep serve status`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde_json::json;
@@ -145,16 +145,19 @@ fn about_ledger(ledger: &Ledger, swarm: &SwarmSnapshot) -> Vec<StatusLine> {
         let id = format!("commit {:.7}", commit.id);
         let when = ago(commit.at);
         let again = "`skep serve log` shows more; push a fix, or try again with `skep serve now`";
-        lines.push(match commit.problems.join("\n") {
-            _ if runs => line(id, Tone::Good, format!("deployed {when}")),
-            problems
-                if problems.is_empty() && differences.values().any(|it| *it == Standing::ChangedByHand) =>
-            {
-                line(id, Tone::Warn, format!("{outcome}\n{}", Standing::APPLY_AGAIN))
-            }
-            problems if problems.is_empty() => line(id, Tone::Warn, outcome),
-            problems => line(id, Tone::Bad, format!("failed {when}\n{problems}\n{again}")),
-        });
+        if runs {
+            lines.push(line(id, Tone::Good, format!("deployed {when}")));
+        } else if commit.problems.is_empty() {
+            let helps: BTreeSet<_> = differences.values().filter_map(|standing| standing.help()).collect();
+            let text: Vec<_> = [outcome].into_iter().chain(helps).collect();
+            lines.push(line(id, Tone::Warn, text.join("\n")));
+        } else {
+            lines.push(line(
+                id,
+                Tone::Bad,
+                format!("failed {when}\n{}\n{again}", commit.problems.join("\n")),
+            ));
+        }
         let waiting = commit.waiting_parts().filter(|(part, _)| !differences.contains_key(part));
         let all = waiting.chain(differences.clone());
         let tone = |standing| if standing == Standing::Failed { Tone::Bad } else { Tone::Warn };

@@ -15,6 +15,7 @@ use super::Ledger;
 use crate::compare::{COMMIT, usual};
 use crate::health::Assessment;
 use crate::image::without_digest;
+use crate::pins;
 use crate::plan::of_stack;
 
 /// How a service, or a part of the inventory, stands to the last commit.
@@ -35,6 +36,10 @@ pub enum Standing {
     ChangedByHand,
     /// Its stack has left the inventory.
     Left,
+    /// skep has changed it since the last comparison. This follows from [`Ledger::sent`], and is never stored.
+    NotCompared,
+    /// A command of skep has made it differ from the commit. This is never stored either.
+    ChangedBySkep,
 }
 
 /// The last result for a service.
@@ -53,6 +58,25 @@ impl Standing {
     /// What helps against [`Self::ChangedByHand`].
     pub const APPLY_AGAIN: &str =
         "`skep serve diff` shows the differences; `skep serve now --all` applies the commit again";
+
+    /// What helps against [`Self::ChangedBySkep`].
+    pub const PUSH: &str =
+        "`skep serve diff` shows the differences; commit and push the files that should run";
+
+    /// What helps against [`Self::NotCompared`].
+    pub const COMPARE: &str = "`skep serve now` does not wait for the next poll";
+
+    /// The help for a difference that no other line explains.
+    pub fn help(self) -> Option<&'static str> {
+        match self {
+            Self::ChangedByHand => Some(Self::APPLY_AGAIN),
+            Self::ChangedBySkep => Some(Self::PUSH),
+            Self::NotCompared => Some(Self::COMPARE),
+            Self::AsCommitted | Self::Waiting | Self::Ahead | Self::Failed | Self::Paused | Self::Left => {
+                None
+            }
+        }
+    }
 }
 
 impl fmt::Display for Standing {
@@ -65,13 +89,25 @@ impl fmt::Display for Standing {
             Self::Paused => "is paused",
             Self::ChangedByHand => "was changed by hand",
             Self::Left => "still runs, but its stack has left the inventory",
+            Self::NotCompared => "was changed by skep since the last poll",
+            Self::ChangedBySkep => "was changed by a command of skep, and differs from the commit",
         })
     }
 }
 
-/// A sum of a service. A restart or a newer image of its tag does not change it.
+impl ServiceRecord {
+    /// Whether this is still the service that was compared. The sums of an earlier skep include the pins.
+    fn holds_for(&self, service: Option<&Service>) -> bool {
+        self.spec == service.map(fingerprint) || self.spec == service.map(|service| sum(service.spec()))
+    }
+}
+
+/// A sum of a service. A restart, a pin or a newer image of its tag does not change it.
 pub fn fingerprint(service: &Service) -> String {
-    let running = service.spec();
+    sum(&pins::unpinned(service.spec()))
+}
+
+fn sum(running: &Spec) -> String {
     let names_digest = running.written_image().is_some_and(|image| image.contains('@'));
     let image = if names_digest { running.image().to_owned() } else { without_digest(running.image()) };
     let mut spec = running.clone();
@@ -98,13 +134,30 @@ impl Ledger {
     pub fn changed_since<'a>(&'a self, swarm: &'a SwarmSnapshot) -> impl Iterator<Item = &'a str> {
         let stacks = self.commit.iter().flat_map(|commit| &commit.compared).flatten();
         stacks.flat_map(move |(stack, services)| {
-            let changed =
-                services.iter().filter(|(own, record)| swarm.service(own).map(fingerprint) != record.spec);
+            let changed = services.iter().filter(|(own, record)| !record.holds_for(swarm.service(own)));
             let new = of_stack(&swarm.services, stack)
                 .map(Service::name)
                 .filter(|own| !services.contains_key(*own));
             changed.map(|(own, _)| own.as_str()).chain(new)
         })
+    }
+
+    /// Notes what skep has made of a service, if its stack is one of the last commit.
+    pub fn note_sent(&mut self, service: &Service, fingerprint: Option<String>) {
+        let mut stacks = self.commit.iter().flat_map(|commit| &commit.compared).flat_map(BTreeMap::keys);
+        if stacks.any(|stack| service.labels().stack() == Some(stack)) {
+            self.sent.insert(service.name().to_owned(), fingerprint);
+        }
+    }
+
+    /// Drops the notes of [`Self::sent`] that the last comparison has made needless.
+    pub fn forget_compared(&mut self) {
+        let mut sent = std::mem::take(&mut self.sent);
+        sent.retain(|service, sum| {
+            self.record(service)
+                .is_some_and(|record| record.standing != Standing::AsCommitted || record.spec != *sum)
+        });
+        self.sent = sent;
     }
 
     fn records(&self) -> impl Iterator<Item = (&String, &ServiceRecord)> {
@@ -133,9 +186,15 @@ impl Ledger {
     pub fn differences<'a>(&'a self, swarm: &'a SwarmSnapshot) -> BTreeMap<&'a str, Standing> {
         let compared = self.commit.as_ref().and_then(|commit| commit.compared.as_ref());
         let Some(compared) = compared.filter(|_| self.lease.is_none()) else { return BTreeMap::new() };
-        let recorded =
-            compared.values().flatten().map(|(service, record)| (service.as_str(), record.standing));
-        let changed = self.changed_since(swarm).map(|service| (service, Standing::ChangedByHand));
+        let is_by_skep =
+            |service: &str| self.sent.get(service) == Some(&swarm.service(service).map(fingerprint));
+        let recorded = compared.values().flatten().map(|(service, record)| match record.standing {
+            Standing::ChangedByHand if is_by_skep(service) => (service.as_str(), Standing::ChangedBySkep),
+            standing => (service.as_str(), standing),
+        });
+        let changed = self.changed_since(swarm).map(|service| {
+            (service, if is_by_skep(service) { Standing::NotCompared } else { Standing::ChangedByHand })
+        });
         let left = self.stacks.iter().filter(|stack| !compared.contains_key(*stack));
         let left =
             left.flat_map(|stack| of_stack(&swarm.services, stack)).map(|one| (one.name(), Standing::Left));
@@ -148,12 +207,18 @@ impl Ledger {
     /// What has become of the last commit, and whether it is what runs.
     pub fn outcome(&self, swarm: &SwarmSnapshot) -> Option<(&'static str, bool)> {
         let commit = self.commit.as_ref()?;
-        let differs = self.differences(swarm).values().any(|standing| *standing != Standing::Left);
-        Some(match () {
-            () if !commit.problems.is_empty() => ("has failed", false),
-            () if differs || !commit.waiting.is_empty() => ("differs from what runs", false),
-            () => ("is deployed", true),
-        })
+        if !commit.problems.is_empty() {
+            return Some(("has failed", false));
+        }
+        let mut standings: Vec<_> = self.differences(swarm).into_values().collect();
+        standings.retain(|standing| *standing != Standing::Left);
+        if !commit.waiting.is_empty() || standings.iter().any(|standing| *standing != Standing::NotCompared) {
+            return Some(("differs from what runs", false));
+        }
+        if !standings.is_empty() {
+            return Some(("may differ from what runs", false));
+        }
+        Some(("is deployed", true))
     }
 }
 
@@ -197,5 +262,48 @@ mod tests {
             [("old_a", Standing::Left), ("web_b", by_hand), ("web_c", by_hand), ("web_d", by_hand)]
         );
         assert_eq!(ledger.outcome(&swarm), Some(("differs from what runs", false)));
+    }
+
+    /// A ledger that has compared `web_a` with this result.
+    fn compared(standing: &str, sum: &str) -> Ledger {
+        let compared = json!({"web": {"web_a": {"standing": standing, "spec": sum}}});
+        let at = "2026-01-01T00:00:00Z";
+        let commit = json!({"id": "", "at": at, "basis": "", "problems": [], "tries_left": 0, "waiting": [], "compared": compared});
+        serde_json::from_value(json!({"commit": commit})).unwrap()
+    }
+
+    fn standing(ledger: &Ledger, service: &Service) -> Option<Standing> {
+        let swarm = SwarmSnapshot { services: vec![service.clone()], ..SwarmSnapshot::default() };
+        ledger.differences(&swarm).into_values().next()
+    }
+
+    #[test]
+    fn a_pin_is_not_a_change_with_old_or_new_sums() {
+        let free = Service::from(service("web_a", "app:1", 0));
+        let mut spec = free.spec().clone();
+        pins::add(&mut spec, &["web_data".to_owned()]);
+        let pinned = Service::with_specs(&spec, None);
+        assert_ne!(sum(&spec), fingerprint(&pinned));
+        for sum in [fingerprint(&free), sum(free.spec()), sum(&spec)] {
+            assert_eq!(standing(&compared("as_committed", &sum), &pinned), None);
+        }
+    }
+
+    #[test]
+    fn what_skep_has_sent_is_not_a_change_by_hand() {
+        let [committed, sent, by_hand] =
+            ["app:1", "app:2", "app:3"].map(|image| Service::from(service("web_a", image, 0)));
+        for (result, of, expected) in [
+            ("as_committed", &committed, Some(Standing::NotCompared)),
+            ("changed_by_hand", &sent, Some(Standing::ChangedBySkep)),
+            ("as_committed", &sent, None),
+        ] {
+            let mut ledger = compared(result, &fingerprint(of));
+            ledger.note_sent(&sent, Some(fingerprint(&sent)));
+            ledger.forget_compared();
+            assert_eq!(ledger.sent.is_empty(), expected.is_none());
+            assert_eq!(standing(&ledger, &sent), expected);
+            assert_eq!(standing(&ledger, &by_hand), Some(Standing::ChangedByHand));
+        }
     }
 }

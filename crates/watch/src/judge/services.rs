@@ -112,6 +112,8 @@ pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, 
         ),
         (Standing::Ahead, ProblemKind::NotAsCommitted, "commit the inventory, and push it"),
         (Standing::ChangedByHand, ProblemKind::NotAsCommitted, Standing::APPLY_AGAIN),
+        (Standing::ChangedBySkep, ProblemKind::NotAsCommitted, Standing::PUSH),
+        (Standing::NotCompared, ProblemKind::Differs, Standing::COMPARE),
         (Standing::Paused, ProblemKind::Differs, "`skep serve resume` deploys it"),
         (
             Standing::Left,

@@ -80,7 +80,9 @@ impl Manager {
     }
 
     pub(super) async fn delete_service(&self, service: &Service) -> Result<(), Error> {
-        self.api.delete("remove a service", &format!("/services/{}", service.id())).await
+        self.api.delete("remove a service", &format!("/services/{}", service.id())).await?;
+        self.note_change(Some(service), None).await;
+        Ok(())
     }
 
     /// Waits until the tasks of removed services have stopped. Those of jobs and of nodes that are down stay on record.

@@ -6,10 +6,12 @@ use secrecy::SecretString;
 use skep_docker::{Service, Spec, id};
 use skep_engine::Error;
 use skep_stack::converge::Sent;
+use skep_stack::ledger::fingerprint;
 use tokio::time::sleep;
 
 use super::Manager;
 use super::wait::{Waiting, Watch};
+use crate::apply::ledger;
 
 /// How often a request is sent that is refused for a passing reason.
 const TRIES: usize = 20;
@@ -33,7 +35,11 @@ impl Manager {
                 None => self.api.post("make a service", "/services/create", spec.json(), login).await,
             };
             match sent {
-                Ok(made) => return self.service(running.as_ref().map_or(id(&made), Service::id)).await,
+                Ok(made) => {
+                    let stored = self.service(running.as_ref().map_or(id(&made), Service::id)).await?;
+                    self.note_change(running.as_ref(), Some(&stored)).await;
+                    return Ok(stored);
+                }
                 Err(error) if may_pass(&error) && tries.next().is_some() => {
                     sleep(Duration::from_millis(100)).await
                 }
@@ -69,7 +75,18 @@ impl Manager {
         }
         let path = self.unchanged(service).await?.update_path() + "&rollback=previous";
         self.api.post("roll a service back", &path, service.spec().json(), None).await?;
-        self.read_service(service).await
+        let stored = self.read_service(service).await?;
+        self.note_change(Some(service), Some(&stored)).await;
+        Ok(stored)
+    }
+
+    /// Lets `skep serve` know that a change is skep's own. If that fails, it counts as a change by hand.
+    pub(super) async fn note_change(&self, before: Option<&Service>, after: Option<&Service>) {
+        let Some(service) = after.or(before) else { return };
+        let sum = after.map(fingerprint);
+        if before.map(fingerprint) != sum {
+            let _ = ledger::change(&self.api, |ledger| ledger.note_sent(service, sum.clone())).await;
+        }
     }
 
     /// Replaces the tasks of a service by new ones of the same specification.
