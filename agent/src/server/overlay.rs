@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::Streams;
 use crate::facts::network;
-use crate::host::platform;
+use crate::host::{Host, platform};
 
 /// The first argument of the agent.
 pub const COMMAND: &str = "overlay";
@@ -56,6 +56,8 @@ fn silent(peers: &[IpAddr]) -> Vec<IpAddr> {
 }
 
 fn answers(peer: IpAddr) -> bool {
+    // An earlier try would stand in for what the engine no longer knows about that node.
+    let _ = Host::real().run("ip", &["neighbour", "flush", "to", &peer.to_string()]);
     match TcpStream::connect_timeout(&SocketAddr::new(peer, CLOSED_PORT), LIMIT) {
         Ok(_) => true,
         Err(error) => error.kind() == ErrorKind::ConnectionRefused,

@@ -20,6 +20,8 @@ const BEFORE_A_CURE: Duration = Duration::from_secs(1);
 const REPORT: Duration = Duration::from_secs(15);
 /// How long the scheduler may take to find a node.
 const SCHEDULING: Duration = Duration::from_secs(10);
+/// How long the managers may take to hear from a node. It reports its plugins every 20 s.
+const NEWS: Duration = Duration::from_secs(45);
 /// How long tasks may fail. A program often does so until its database runs.
 const FAILING: Duration = Duration::from_secs(45);
 /// How long a task may take to start. Its node may have to pull its image.
@@ -45,11 +47,13 @@ pub enum Next {
     Over(Vec<Difference>),
 }
 
-/// How skep starts a service that its own step has left down. Neither way loses anything.
+/// How skep starts a service that its own step has left down. No way loses anything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cure {
     /// The swarm makes no successor, so it gets a forced update.
     ForcedUpdate,
+    /// The same for a service that has no node now. Its new task waits for one.
+    WaitingTask,
     /// The swarm may have an old password of the registry, so it gets a forced update with that of today.
     Login,
 }
@@ -155,35 +159,40 @@ impl<'a> Comparison<'a> {
         let name = promise.service.name();
         let was_stopped = |task: &Task| self.was_stopped(promise, task, swarm);
         let recovery = recovery(service, swarm, promise.replicas(), was_stopped);
-        let may_wait = promise.fate == Fate::Waits;
-        let patience = match recovery {
-            Recovery::Unreported if now < REPORT => return Standing::Open,
-            Recovery::Runs | Recovery::Unreported => {
-                self.troubled.remove(name);
-                return away_from_home(promise, service, swarm)
-                    .map(Box::new)
-                    .map_or(Standing::Kept, Standing::Broken);
-            }
-            // It must still have a task that starts when its node is back.
-            Recovery::Stalled if !self.cured.contains(name) => SCHEDULING,
-            _ if may_wait => return Standing::Kept,
-            Recovery::Unplaced if self.moment == Moment::NodeIsAway => return Standing::Kept,
-            // After an election, the scheduler takes no node until it has heard from it.
-            Recovery::Unplaced if swarm.members.iter().any(is_unheard) => FAILING,
-            Recovery::Unplaced | Recovery::Stalled => SCHEDULING,
-            Recovery::Failing | Recovery::LacksImage => FAILING,
-            Recovery::Underway if now < STARTING => return Standing::Open,
-            Recovery::Underway => Duration::ZERO,
-        };
+        if recovery == Recovery::Unreported && now < REPORT {
+            return Standing::Open;
+        }
+        if matches!(recovery, Recovery::Runs | Recovery::Unreported) {
+            self.troubled.remove(name);
+            return match away_from_home(promise, service, swarm) {
+                Some(difference) => Standing::Broken(Box::new(difference)),
+                None => Standing::Kept,
+            };
+        }
+        if self.may_be_down(promise, recovery) {
+            return Standing::Kept;
+        }
+        if recovery == Recovery::Underway && now < STARTING {
+            return Standing::Open;
+        }
         let troubled_for = now.saturating_sub(*self.troubled.entry(name).or_insert(now));
         if let Some(cure) = self.cure(promise, recovery) {
             return if troubled_for >= BEFORE_A_CURE { Standing::Curable(cure) } else { Standing::Open };
         }
-        if troubled_for < patience {
+        if troubled_for < patience(recovery, service, swarm) {
             return Standing::Open;
         }
-        let finding = is_down(service, swarm, recovery);
+        let finding = is_down(promise, service, swarm, recovery);
         Standing::Broken(Box::new(Difference { finding, service: Some(service.clone()) }))
+    }
+
+    fn may_be_down(&self, promise: &Promise, recovery: Recovery) -> bool {
+        // A service that waits must still have a task that starts when its node is back.
+        if recovery == Recovery::Stalled && !self.cured.contains(promise.service.name()) {
+            return false;
+        }
+        let waits_for_drained_node = recovery == Recovery::Unplaced && self.moment == Moment::NodeIsAway;
+        promise.fate == Fate::Waits || waits_for_drained_node
     }
 
     /// Only a service in the table of the plan is cured, because the gate has made sure that its tasks may be replaced.
@@ -192,6 +201,7 @@ impl<'a> Comparison<'a> {
             return None;
         }
         match recovery {
+            Recovery::Stalled if promise.fate == Fate::Waits => Some(Cure::WaitingTask),
             Recovery::Stalled => Some(Cure::ForcedUpdate),
             Recovery::LacksImage => Some(Cure::Login),
             _ => None,
@@ -223,22 +233,36 @@ fn successors(promise: &Promise, service: &Service, swarm: &SwarmSnapshot) -> Ve
     tasks.into_iter().map(|task| task.id().to_owned()).collect()
 }
 
-fn is_unheard(member: &Member) -> bool {
-    !matches!(member.state(), MemberState::Ready | MemberState::Down)
+/// How long a trouble may last before it is a difference.
+fn patience(recovery: Recovery, service: &Service, swarm: &SwarmSnapshot) -> Duration {
+    match recovery {
+        Recovery::Unplaced if scheduler_may_lack_news(service, swarm) => NEWS,
+        Recovery::Unplaced | Recovery::Stalled => SCHEDULING,
+        Recovery::Failing | Recovery::LacksImage => FAILING,
+        Recovery::Runs | Recovery::Unreported | Recovery::Underway => Duration::ZERO,
+    }
 }
 
-fn is_down(service: &Service, swarm: &SwarmSnapshot, recovery: Recovery) -> Finding {
+/// After an election, the scheduler takes no node until it has heard from it. After a restart of a plugin or its engine, it
+/// misses that plugin for a while.
+fn scheduler_may_lack_news(service: &Service, swarm: &SwarmSnapshot) -> bool {
+    let is_unheard = |member: &Member| !matches!(member.state(), MemberState::Ready | MemberState::Down);
+    swarm.members.iter().any(is_unheard) || swarm.tasks_of(service).any(Task::lacks_plugin)
+}
+
+fn is_down(promise: &Promise, service: &Service, swarm: &SwarmSnapshot, recovery: Recovery) -> Finding {
     let assessment = Assessment::of(service, swarm);
     let name = service.name();
+    let before = if promise.fate == Fate::Starts { "it has a node again" } else { "it ran before this run" };
     if recovery == Recovery::Stalled && !assessment.health.needs_help() {
         let next = NextCommand::Restart(name.to_owned());
-        let statement = "it ran before this run, and its `restart_policy` starts no new task now";
+        let statement = format!("{before}, and its `restart_policy` starts no new task now");
         return Finding {
             next: Some(Box::new(next.clone())),
             ..Finding::of_service(name, statement, next.to_string())
         };
     }
-    assessment.finding_with(format!("it ran before this run, and now has {}", assessment.health.summary()))
+    assessment.finding_with(format!("{before}, and now has {}", assessment.health.summary()))
 }
 
 fn away_from_home(promise: &Promise, service: &Service, swarm: &SwarmSnapshot) -> Option<Difference> {

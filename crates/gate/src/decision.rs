@@ -141,8 +141,13 @@ impl<P: Subject> Decision<P> {
         }
         // The forecast knows nothing about a service that begins to run while the user reads the plan.
         let idle = input.swarm.services.iter().filter(|service| input.swarm.runs_on(service).is_empty());
-        let not_compared = idle.map(Service::name).chain(plan.own_services());
-        verdict.expected.fates.extend(not_compared.map(|name| (name.to_owned(), Fate::NotCompared)));
+        let fates = &mut verdict.expected.fates;
+        for service in idle {
+            if fates.get(service.name()) != Some(&Fate::Starts) {
+                fates.insert(service.name().to_owned(), Fate::NotCompared);
+            }
+        }
+        fates.extend(plan.own_services().into_iter().map(|name| (name.to_owned(), Fate::NotCompared)));
         verdict.expected.layout = input.layout.clone();
         let seen = input.swarm.services.iter().map(|service| service.id().to_owned()).collect();
         Self::Allowed(Allowed { plan, verdict, seen })

@@ -19,6 +19,8 @@ pub(crate) enum Fate {
     Fewer,
     /// None runs until a node or some data are back.
     Waits,
+    /// It waits now, and gets a node.
+    Starts,
     /// The plan changes or removes the service itself, and watches that.
     NotCompared,
 }
@@ -37,12 +39,12 @@ pub struct Expectations {
 #[derive(Debug, Clone, Default)]
 pub struct Promises(pub(crate) Vec<Promise>);
 
-/// A service that ran before the plan.
+/// A service that ran before the plan, or that the plan starts.
 #[derive(Debug, Clone)]
 pub(crate) struct Promise {
     pub(crate) service: Service,
     pub(crate) fate: Fate,
-    /// Its running tasks. Not empty.
+    /// Its running tasks.
     pub(crate) tasks: Vec<Task>,
     /// None if it has no files on its node, or may leave them.
     pub(crate) home: Option<Home>,
@@ -68,6 +70,9 @@ impl Expectations {
             return None;
         }
         let tasks: Vec<Task> = running_tasks(service, swarm).into_iter().cloned().collect();
+        if fate == Fate::Starts && swarm.tasks_of(service).any(Task::should_run) {
+            return Some(Promise { service: service.clone(), fate, tasks, home: None });
+        }
         let home = self.home(service, swarm.member_of(tasks.first()?)?);
         Some(Promise { service: service.clone(), fate, tasks, home })
     }
@@ -91,7 +96,7 @@ impl Promises {
 impl Promise {
     /// How many replicas have to run.
     pub(crate) fn replicas(&self) -> usize {
-        if self.fate == Fate::Fewer { 1 } else { self.tasks.len() }
+        if matches!(self.fate, Fate::Fewer | Fate::Starts) { 1 } else { self.tasks.len() }
     }
 }
 

@@ -5,6 +5,7 @@ pub mod anonymous;
 mod binds;
 mod compose_files;
 mod data;
+mod grace;
 mod hardware;
 pub(crate) mod image;
 mod left_behind;
@@ -13,6 +14,7 @@ mod old_containers;
 mod place;
 mod placed_files;
 mod replaced_data;
+mod start_first;
 mod switch_back;
 mod switch_forth;
 mod unpinned;
@@ -35,12 +37,14 @@ pub(crate) const OF_FILES: [FileSafeguard; 9] = [
 ];
 
 /// The safeguards that judge what any plan does to tasks. The first one adds pins, and the others see the forecast with them.
-pub(crate) const OF_TASKS: [TaskSafeguard; 13] = [
+pub(crate) const OF_TASKS: [TaskSafeguard; 15] = [
     data::judge,
     replaced_data::judge,
     unpinned::judge,
     left_behind::judge,
     place::judge,
+    start_first::judge,
+    grace::judge,
     image::judge,
     anonymous::judge,
     old_containers::judge,

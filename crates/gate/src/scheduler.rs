@@ -85,6 +85,10 @@ impl<'a> Scheduler<'a> {
             TaskEffect::StopsEngine(absence) => {
                 self.vacate(step, &|it| is_own(it) && !it.is_drained(), absence)
             }
+            TaskEffect::Activates(id) => {
+                self.set_availability(&|member| member.id() == id, Availability::Active);
+                self.schedule(Cause::Node(Absence::UntilActivated));
+            }
             TaskEffect::Resumes(ids) => {
                 self.set_availability(&|member| ids.iter().any(|id| id == member.id()), Availability::Active);
                 self.schedule(Cause::Node(Absence::Turn));

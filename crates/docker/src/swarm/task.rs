@@ -198,6 +198,11 @@ impl Task {
         self.state == TaskState::Pending && self.error.is_some()
     }
 
+    /// Whether the scheduler has found no node with its volume plugin.
+    pub fn lacks_plugin(&self) -> bool {
+        self.is_unplaced() && self.error_has("missing plugin")
+    }
+
     /// Whether it waits for its addresses.
     pub fn is_unallocated(&self) -> bool {
         self.state == TaskState::New && self.should_run()

@@ -13,7 +13,7 @@ use skep_plan::plan::task_effect::{Absence, TaskEffect};
 use skep_plan::plan::{Action, Step};
 
 use super::overlay::{AFTER_A_JOIN, AFTER_A_RESTART};
-use super::stack::compare::Comparer;
+use super::stack::compare::{Comparer, unknown};
 use super::{Executor, any_failed, locked};
 
 /// What an executor knows for its comparisons.
@@ -56,7 +56,8 @@ impl Executor<'_> {
         let nodes: BTreeSet<_> = restarts.map(|(_, step)| step.node.clone()).collect();
         if !nodes.is_empty() && self.baseline.promises.get().is_some() {
             let members = self.sessions.keys().cloned().collect();
-            let _ = self.baseline.blocked_before.set(self.try_paths(&nodes, &members).await.blocked);
+            let senders = self.in_the_swarm(nodes).await;
+            let _ = self.baseline.blocked_before.set(self.try_paths(&senders, &members).await.blocked);
         }
     }
 
@@ -83,11 +84,16 @@ impl Executor<'_> {
     /// A step that has failed says more than its effects do, and after a shutdown nothing answers.
     pub(super) async fn compare_at_end(&self) -> Vec<Difference> {
         let switches_off = self.plan.steps().any(|(_, step)| step.action == Action::PowerOff);
-        if switches_off || any_failed(&locked(&self.accounts)) {
+        let is_unfinished = locked(&self.accounts).values().any(|account| account.stopped);
+        if switches_off || is_unfinished || any_failed(&locked(&self.accounts)) {
             return Vec::new();
         }
         let Some((_, last)) = self.plan.steps().last() else { return Vec::new() };
-        Box::pin(self.compare(&last.node, Moment::AllAreBack)).await
+        let differences = Box::pin(self.compare(&last.node, Moment::AllAreBack)).await;
+        if differences.is_empty() && self.stop.is_asked() {
+            return vec![unknown("the run was stopped")];
+        }
+        differences
     }
 
     async fn compare(&self, node: &NodeName, moment: Moment) -> Vec<Difference> {
@@ -118,13 +124,17 @@ impl Executor<'_> {
         let members = self.stack_manager(node, false).await.ok()?.api().members().await.ok()?;
         let up = members.iter().filter(|member| !member.is_down());
         let up: BTreeSet<NodeName> = up.filter_map(|member| Some(member.inventory_name()?.into())).collect();
+        let senders = self.in_the_swarm(&changed & &up).await;
+        if senders.is_empty() {
+            return None;
+        }
         let known = self.baseline.blocked_before.get().cloned().unwrap_or_default();
-        let has_restarted = !locked(&self.baseline.restarted).is_disjoint(&changed);
+        let has_restarted = !locked(&self.baseline.restarted).is_disjoint(&senders);
         if has_restarted {
             self.reporter(node)(Progress::text("waiting until overlay networks carry packets again"));
         }
         let limit = if has_restarted { AFTER_A_RESTART } else { AFTER_A_JOIN };
-        let blocked = self.await_paths(&(&changed & &up), &up, &known, limit).await;
+        let blocked = self.await_paths(&senders, &up, &known, limit).await;
         overlay::blocked(&blocked).map(Difference::from)
     }
 }

@@ -8,12 +8,10 @@ use std::time::Duration;
 
 use skep_base::words::list;
 use skep_docker::{NODE_LABEL, Spec};
-use skep_plan::cluster::Finding;
 use skep_plan::plan::task_effect::{Absence, Interruption};
 use skep_stack::health::is_shut_down;
-use skep_stack::placement::{Unfit, may_start_on, required_label, unfit};
+use skep_stack::placement::{Unfit, required_label, unfit};
 use skep_stack::plan::advice;
-use skep_stack::room::{NoRoom, lacks_room, tasks_on};
 use skep_stack::slow_stop::risky_grace;
 use skep_stack::{networks, pins};
 
@@ -39,15 +37,19 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             downtime: downtime.to_string(),
         });
     }
-    for one in forecast.with_stopping_tasks() {
-        verdict.refusals.extend(blocked_by_its_old_task(input, one));
-        verdict.warnings.extend(killed_early(input, one));
+    for one in forecast.disruptions.iter().filter(|one| ends_its_wait(one)) {
+        verdict.expected.fates.insert(one.service.clone(), Fate::Starts);
     }
     verdict.table.sort_by(|one, other| one.service.cmp(&other.service));
     // No task finds a place in a network that the next engines cannot allocate.
     if forecast.loses_ipv6 {
         verdict.warnings.extend(input.swarm.networks.iter().filter_map(networks::ipv6_warning));
     }
+}
+
+/// The table of a drain has promised that a service runs again after `skep node activate`.
+fn ends_its_wait(one: &Disruption) -> bool {
+    one.cause == Cause::Node(Absence::UntilActivated) && one.runs_on.is_empty() && !one.starts_on.is_empty()
 }
 
 fn promise(one: &Disruption, downtime: &Downtime) -> Fate {
@@ -133,51 +135,6 @@ fn fate(
         (Downtime::AMoment, None) if next.template().has_health_check() => (what, Downtime::UntilHealthy),
         (downtime, _) => (what, downtime),
     }
-}
-
-/// With `start-first`, the old task keeps what it has reserved until the new one runs. Such an update would never end.
-fn blocked_by_its_old_task(input: &GateInput<'_>, one: &Disruption) -> Option<Finding> {
-    let next = one.next.as_ref().filter(|next| next.updates_start_first())?;
-    if one.cause != Cause::Specification || one.before.as_ref()?.template() == next.template() {
-        return None;
-    }
-    let mut resource = None;
-    for member in may_start_on(next, &input.swarm.members) {
-        let Some(NoRoom::Reserved(name)) = lacks_room(next, member, &tasks_on(member, input.swarm)) else {
-            return None;
-        };
-        resource = Some(name);
-    }
-    let message = format!(
-        "{} starts its new task first, but no node has the {} for it beside the old one",
-        one.service, resource?
-    );
-    Some(advice(message, "write `order: stop-first` under its `update_config`, or lower its `reservations`"))
-}
-
-/// An engine that stops does not know the grace period of a task.
-fn killed_early(input: &GateInput<'_>, one: &Disruption) -> Option<Finding> {
-    const ENGINE_WAITS: Duration = Duration::from_secs(10);
-    let spec = one.before.as_ref()?;
-    let grace = spec.template().stop_grace_period()?;
-    if one.cause != Cause::Node(Absence::Step)
-        || grace <= ENGINE_WAITS
-        || input.layout.local_data(spec).is_empty()
-    {
-        return None;
-    }
-    let node = one.stops_on.first()?;
-    let message = format!(
-        "{} may take {} s to stop, but the engine of {node} kills it after 10 s",
-        one.service,
-        grace.as_secs()
-    );
-    Some(advice(
-        message,
-        format!(
-            "to give it that time, run `skep node drain {node}` first, and `skep node activate {node}` afterwards"
-        ),
-    ))
 }
 
 fn after_its_data(one: &Disruption) -> (String, Downtime) {

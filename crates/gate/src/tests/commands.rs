@@ -27,6 +27,8 @@ const NAMES: [&str; OF_TASKS.len()] = [
     "unpinned",
     "behind",
     "place",
+    "start-first",
+    "grace",
     "image",
     "anonymous",
     "containers",

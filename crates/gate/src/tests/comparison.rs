@@ -88,7 +88,7 @@ fn a_service_that_waits_keeps_a_task_for_later() {
     let waiting = [stopped.clone(), task(2, "", "running pending no suitable node")];
     assert_eq!(story(Fate::Waits, &json!({}), &[], &waiting), "0: kept");
     let never = json!({"RestartPolicy": {"Condition": "none"}});
-    assert_eq!(story(Fate::Waits, &never, &[], &[stopped]), "1: ForcedUpdate; 2: kept");
+    assert_eq!(story(Fate::Waits, &never, &[], &[stopped]), "1: WaitingTask; 2: kept");
 }
 
 #[test]
@@ -136,4 +136,10 @@ fn a_task_away_from_its_files_is_a_difference() {
         moved(&template, &[task(2, "n3", "running running")]),
         "0: web: it runs on n3 now, without its files in web_data, which are on n2"
     );
+}
+
+#[test]
+fn a_node_gets_two_reports_to_name_a_plugin_that_has_restarted() {
+    let pending = task(2, "n3", "running pending missing plugin on 1 node");
+    assert_eq!(moved(&json!({}), &[pending]), "45: now has 0/1 running: missing plugin on 1 node");
 }

@@ -36,8 +36,8 @@ pub fn peers(node: &NodeName, all: &BTreeSet<NodeName>) -> Vec<NodeName> {
 pub fn blocked(paths: &BTreeSet<Path>) -> Option<Finding> {
     let nodes: BTreeSet<_> = paths.iter().flat_map(|Path(ends)| ends.clone()).collect();
     let is_in_all = |node: &&NodeName| paths.iter().all(|Path(ends)| ends.contains(node));
-    let common = nodes.iter().rfind(is_in_all);
-    let between = match common {
+    let in_all: Vec<_> = nodes.iter().filter(is_in_all).collect();
+    let between = match in_all.last().copied() {
         Some(common) => {
             let others: Vec<_> = nodes.iter().filter(|node| *node != common).collect();
             format!("{common} do not reach those on {}", list(&others))
@@ -46,10 +46,13 @@ pub fn blocked(paths: &BTreeSet<Path>) -> Option<Finding> {
         None => format!("{} do not all reach each other", list(&Vec::from_iter(&nodes))),
     };
     let message = format!("packets of overlay networks do not pass: tasks on {between}");
+    // One blocked path does not show which of its ends is the cause.
+    let suspects = if in_all.is_empty() { Vec::from_iter(&nodes) } else { in_all };
+    let suspects: Vec<_> = suspects.into_iter().map(|node| node.0.as_str()).collect();
     let help = format!(
         "`skep audit` tries the ports and the routes; if they work, the engines have lost track of each other, and \
-     `skep node reboot {}` helps",
-        common.or(nodes.last())?
+         `skep node reboot {}` helps",
+        suspects.join(" ")
     );
     Some(Finding::new(&[], message, help))
 }
@@ -77,5 +80,14 @@ mod tests {
         let all: BTreeSet<NodeName> = ('a'..='l').map(|name| NodeName(name.to_string())).collect();
         let names: String = peers(&"j".into(), &all).into_iter().map(|node| node.0).collect();
         assert_eq!(names, "klabcdef");
+    }
+
+    #[test]
+    fn the_help_names_each_node_that_may_be_the_cause() {
+        let from_n2 = |node: &str| Path::between(&"n2".into(), &node.into());
+        assert!(blocked(&[from_n2("n3")].into()).unwrap().help().contains("`skep node reboot n2 n3`"));
+        assert!(
+            blocked(&[from_n2("n1"), from_n2("n3")].into()).unwrap().help().contains("`skep node reboot n2`")
+        );
     }
 }

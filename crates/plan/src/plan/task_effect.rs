@@ -43,6 +43,8 @@ pub enum TaskEffect<'a> {
     DrainsAll(Absence),
     /// The tasks on the node of the step end with its engine.
     StopsEngine(Absence),
+    /// A member that the user has drained takes tasks again.
+    Activates(&'a String),
     /// These members take tasks again.
     Resumes(&'a [String]),
     /// The node of the step becomes a member.
@@ -137,6 +139,9 @@ impl SwarmAction {
             Forget { node_id, .. } => TaskEffect::Drains(node_id, Absence::Replaced),
             SetAvailability { node_id, availability, .. } if availability == "drain" => {
                 TaskEffect::Drains(node_id, Absence::UntilActivated)
+            }
+            SetAvailability { node_id, availability, .. } if availability == "active" => {
+                TaskEffect::Activates(node_id)
             }
             SetAvailability { node_id, .. } | Undrain { node_id } => {
                 TaskEffect::Resumes(std::slice::from_ref(node_id))

@@ -157,7 +157,7 @@ impl StackExecutor<'_> {
                 log: Vec::new(),
             });
         }
-        differences.is_empty()
+        differences.is_empty() && !stop.is_asked()
     }
 
     /// Pins the running specifications, so that the swarm's rollback of a failed update keeps the pins. Returns the plan with

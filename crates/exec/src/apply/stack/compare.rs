@@ -52,8 +52,7 @@ impl Comparer<'_> {
                 }
                 Err(_) => manager = find_manager().await,
             }
-            // Most tasks run soon, or take long.
-            sleep((begun.elapsed() / 16).clamp(Duration::from_millis(200), Duration::from_secs(1))).await;
+            pause(begun).await;
         }
         Vec::new()
     }
@@ -64,6 +63,9 @@ impl Comparer<'_> {
         spec.force_update();
         let (login, how) = match cure {
             Cure::ForcedUpdate => (None, "restarted by skep, because the swarm started no new task"),
+            Cure::WaitingTask => {
+                (None, "will start when its node is back: skep has made the task that the swarm did not")
+            }
             Cure::Login => {
                 let Some(login) = Logins::of_environment().to(&Image::read(spec.image()).registry) else {
                     return;
@@ -82,7 +84,13 @@ impl Comparer<'_> {
     }
 }
 
-fn unknown(cause: &str) -> Difference {
+/// Waits before the next poll. Most waits end soon, or take long.
+pub(in crate::apply) async fn pause(begun: Instant) {
+    sleep((begun.elapsed() / 16).clamp(Duration::from_millis(200), Duration::from_secs(1))).await;
+}
+
+/// The difference if a comparison has not come to its end.
+pub(in crate::apply) fn unknown(cause: &str) -> Difference {
     let message = format!("skep cannot check that the services run again: {cause}");
     Finding::new(&[], message, "`skep status` shows the swarm").into()
 }
