@@ -170,13 +170,13 @@ fn all_machines_are_lost(bench: &Bench) {
     fs::remove_file(bench.file("lost.age")).expect("the file is lost");
     fs::remove_dir_all(bench.state()).expect("the journals are lost");
 
-    let second_address = format!(
-        "link=$(ls /sys/class/net | grep -m1 -e ^host -e ^eth); ip address add {address}/32 dev $link
-        ip route prepend {network}/24 dev $link src {address}",
-        address = bench.address("n2"),
-        network = bench.ip(0)
+    bench.on(
+        "n5",
+        &format!(
+            "ip address add {}/24 dev $(ls /sys/class/net | grep -m1 -e ^host -e ^eth)",
+            bench.address("n2")
+        ),
     );
-    bench.on("n5", &second_address);
     write_inventory(bench, ["n4", "n5"]);
     skep(bench, &format!("swarm restore --identity {key}")).exits(0);
     skep(bench, "volume restore --all").exits(0).says("no volume is lost");

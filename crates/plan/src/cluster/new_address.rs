@@ -18,9 +18,12 @@ pub struct NewAddress {
 }
 
 impl NewAddress {
-    /// None if the host is in no swarm, or has the address that it advertises.
+    /// None if the host is in no swarm, or can use the address that it advertises.
     pub fn of(node: &Node, host: &Host) -> Option<Self> {
         let (old, network) = (advertised(host)?, &host.facts.network);
+        if let Some(new) = real_source(node, host, old) {
+            return Some(Self { old, new: Ok(new) });
+        }
         advertise::moved(node, network, &old.to_string())?;
         let is_in_inventory = node.address.parse() == Ok(old);
         // A host behind a NAT never has the address at which the others reach it.
@@ -53,6 +56,13 @@ impl NewAddress {
             Err(first) => Finding::of(name, message("a new address"), format!("{first}; then run `skep up`")),
         }
     }
+}
+
+/// The address of the inventory, if the host sends from it and advertises a second one, as after a restore. Its tasks reach no
+/// other node until the swarm has the first one.
+fn real_source(node: &Node, host: &Host, advertised: IpAddr) -> Option<IpAddr> {
+    let source = *host.facts.surroundings.other_sources.get(&advertised)?;
+    (node.advertise.is_none() && node.address.parse() == Ok(source)).then_some(source)
 }
 
 /// The address that a member advertises. If that file is damaged, a manager still finds itself in its list.

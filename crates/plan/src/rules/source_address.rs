@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use skep_inventory::model::{Inventory, Node};
 
+use crate::cluster::new_address::NewAddress;
 use crate::cluster::{ClusterView, Finding, Host, advertise};
 
 /// The errors of all nodes.
@@ -17,7 +18,8 @@ pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
 
 /// None if a node sends from the address that it advertises or will advertise, or has no other node to send to.
 pub fn finding(inventory: &Inventory, node: &Node, host: &Host) -> Option<Finding> {
-    if inventory.nodes.len() < 2 {
+    // A member that gets another address has a finding about that.
+    if inventory.nodes.len() < 2 || NewAddress::of(node, host).is_some() {
         return None;
     }
     let own = advertise::current(node, &host.facts).ok()?.addr();
