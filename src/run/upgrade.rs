@@ -1,9 +1,10 @@
 //! `skep upgrade`: upgrades the packages of all nodes.
 
 use futures_util::future::join_all;
-use skep_agent::resource::Progress;
+use skep_agent::resource::{Progress, Receipt};
 use skep_engine::Engine;
 use skep_event::{Command, Event};
+use skep_plan::plan::undo::{PastAction, PastStep};
 use skep_plan::plan::upgrade::offers::{Offers, script};
 use skep_plan::plan::upgrade::{Scope, UpgradeFacts, upgrade};
 use skep_plan::rules::distribution::engines;
@@ -14,6 +15,7 @@ use crate::run::failure::Failure;
 use crate::run::gate;
 use crate::run::inputs::load;
 use crate::run::options::Common;
+use crate::run::undo;
 use crate::run::workflow::{DO_THIS, Workflow};
 
 /// Upgrades packages, or only shows the plan.
@@ -28,14 +30,20 @@ pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Resul
         return Ok(flow.end_for_all().await);
     }
     let is_done = execute::if_agreed(&mut flow, DO_THIS, |view| upgrade(view, &found, scope)).await;
-    let is_half_done = !is_done && !flow.accounts.is_empty();
+    let id = flow.run.id().to_owned();
     let code = flow.end_for_all().await;
-    if is_half_done {
-        common
-            .printer()
-            .note("`skep undo last` installs the old versions again, if the sources still have them");
+    if !is_done && has_upgraded(&id) {
+        common.printer().note(&format!(
+            "`skep undo {id}` takes the finished upgrades back, if the sources still have the old versions"
+        ));
     }
     Ok(code)
+}
+
+/// A step that has failed leaves nothing to undo.
+fn has_upgraded(run: &str) -> bool {
+    let is_upgrade = |step: &PastStep| matches!(step.what, PastAction::Change(Receipt::Packages(_)));
+    undo::read(run).is_ok_and(|record| record.past_run().list.iter().any(is_upgrade))
 }
 
 /// Asks all hosts at once what apt offers, and a manager which networks are encrypted.
