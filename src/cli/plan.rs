@@ -12,7 +12,7 @@ use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
 use crate::run::serve_setup;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit, fresh_boards, managers, plugins, ssh_key, stack, volume};
+use crate::run::{Run, exit, fresh_boards, managers, plugins, ssh_key, stack, taken_out, volume};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Plan {
@@ -37,6 +37,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     stack::served::refuse_old_checkout(&mut flow).await;
     fresh_boards::offer(&mut flow, &changed).await;
     let mut plan = plan::make(&flow.view());
+    plan.warn(taken_out::warnings(flow.connections()).await);
     crate::run::floating::check(flow.connections(), &stacks, &mut plan).await;
     let mut pending = show(&mut flow, plan).await;
     if let Some(plugins) = plugins::plan(flow.connections()).await {

@@ -18,7 +18,7 @@ use crate::run::image::{ensure, pull};
 use crate::run::options::Common;
 use crate::run::volume::ages;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{exit, gate, manager, restoring};
+use crate::run::{exit, gate, manager, placed, restoring};
 
 /// Runs a command that has one plan and nothing else.
 pub(crate) async fn one_plan(
@@ -129,6 +129,8 @@ pub(crate) async fn steps(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool
     flow.differences.extend(differences);
     let went_well = !apply::any_failed(&accounts);
     apply::add(&mut flow.accounts, accounts);
+    let stale = Box::pin(placed::stale_after(flow, plan)).await;
+    flow.stale_tasks.extend(stale);
     Box::pin(ages::print_restored(flow.connections(), plan)).await;
     went_well
 }

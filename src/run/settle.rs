@@ -66,7 +66,9 @@ pub(super) async fn plan_at_rest(flow: &mut Workflow<'_>) -> Plan {
         let membership = view.membership();
         let nodes = view.membership().unsettled_nodes();
         // While a role is changing, it looks like a role whose change has failed.
-        let is_fine = plan.problems.is_empty() && plan.refusals.is_empty() && !membership.is_unsettled();
+        // After a shutdown, a worker that is still starting looks like one that joins, and would stay drained.
+        let may_be_misread = membership.is_unsettled() || membership.has_drained_members();
+        let is_fine = plan.problems.is_empty() && plan.refusals.is_empty() && !may_be_misread;
         if is_fine
             || nodes.is_empty()
             || membership.is_explained()

@@ -15,7 +15,7 @@ use crate::run::options::Common;
 use crate::run::settle;
 use crate::run::settle::Differences;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit};
+use crate::run::{Run, exit, placed};
 
 pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> Result<u8, Failure> {
     let record = sought(common, sought_run)?;
@@ -46,6 +46,7 @@ async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool)
     } else if let Some(plan) = flow.agree("Put this back?", decision) {
         execute::steps(flow, &plan).await;
         settle::verify(flow, |flow| left(flow, past_run)).await;
+        Box::pin(placed::restart_stale(flow)).await;
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 use skep_agent::resource::disk::probe::Block;
 use skep_event::Command;
 use skep_exec::apply;
+use skep_gate::Allowed;
 use skep_inventory::hardware::Disk;
 use skep_inventory::model::{NodeName, RebootPolicy};
 use skep_plan::cluster::health::Health;
@@ -26,8 +27,8 @@ use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, backup, exit, first_login, floating, fresh_boards, image, joined, managers, plugins, restoring,
-    ssh_key, volume,
+    Run, ask, backup, exit, first_login, floating, fresh_boards, image, joined, managers, placed, plugins,
+    restoring, ssh_key, taken_out, volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -73,6 +74,7 @@ pub(crate) async fn bring_up(
                     flow.code.get_or_insert(exit::FAILED);
                 }
             }
+            Box::pin(placed::restart_stale(&mut flow)).await;
             run_last_hooks(&mut flow, last_hooks).await;
         }
     }
@@ -128,6 +130,7 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
     if !plan.is_empty() && !flow.run.choices.hosts_only {
         plan.warn(serve_setup::missing_programs(flow.connections()).await);
     }
+    plan.warn(taken_out::warnings(flow.connections()).await);
     loop {
         Box::pin(floating::check(flow.connections(), stacks, &mut plan)).await;
         let decision = gate::for_hosts(flow.connections(), plan).await;
@@ -151,7 +154,10 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
         let removes = done
             .swarm_actions()
             .any(|(_, action)| matches!(action, SwarmAction::Remove { .. } | SwarmAction::Forget { .. }));
-        let goes_on = done.has_cures() || (removes && flow.run.inventory.firewall().is_some());
+        // Only a member whose engine has started is made available again.
+        let had_drained_members = flow.view().membership().has_drained_members();
+        let goes_on =
+            done.has_cures() || had_drained_members || (removes && flow.run.inventory.firewall().is_some());
         if !flow.is_well() || done.is_empty() || (done.problems.is_empty() && !goes_on) {
             return Some(last_hooks);
         }
@@ -245,7 +251,21 @@ async fn repair_clones(flow: &mut Workflow<'_>) -> bool {
     }
     // Only failures of these repairs end the run. If a first login has failed before, the other hosts still continue.
     let Some(plan) = flow.agree("Do this first?", decision) else { return false };
-    let goes_on = execute::steps(flow, &plan).await && !flow.run.stop.is_asked();
+    if !execute_and_read_again(flow, &plan).await {
+        return false;
+    }
+    let restarts = plan::restart_originals(&flow.view(), &plan);
+    if restarts == Plan::default() {
+        return true;
+    }
+    let decision = gate::for_hosts(flow.connections(), restarts).await;
+    let Some(restarts) = flow.agree(DO_THIS, decision) else { return false };
+    execute_and_read_again(flow, &restarts).await
+}
+
+/// Returns whether the run continues.
+async fn execute_and_read_again(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool {
+    let goes_on = execute::steps(flow, plan).await && !flow.run.stop.is_asked();
     if goes_on {
         flow.look_again().await;
     }

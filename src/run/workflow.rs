@@ -1,5 +1,6 @@
 //! What all commands that change hosts or services do: connect, read, ask, sum up.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use skep_docker::SwarmSnapshot;
@@ -32,6 +33,8 @@ pub(crate) struct Workflow<'a> {
     pub(crate) findings: Vec<Finding>,
     /// What was not as its plan had promised. A later plan may end that.
     pub(crate) differences: Vec<Difference>,
+    /// The IDs of the tasks whose placed files the run has changed.
+    pub(crate) stale_tasks: BTreeSet<String>,
     /// The exit code. None while it follows from the steps and the findings.
     pub(crate) code: Option<u8>,
     pub(crate) access: Access,
@@ -53,6 +56,7 @@ impl<'a> Workflow<'a> {
             accounts: Accounts::new(),
             findings: Vec::new(),
             differences: Vec::new(),
+            stale_tasks: BTreeSet::new(),
             code: None,
             access: Access::default(),
         }

@@ -11,7 +11,7 @@ use super::support::{Bench, Test};
 use crate::effect::overlay_passes;
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![("a_copied_card_is_repaired_and_its_original_left_alone", repaired)]
+    vec![("a_copied_card_is_repaired_and_its_original_stays_a_member", repaired)]
 }
 
 /// All that a copied card takes along, of what tells hosts apart.
@@ -32,7 +32,7 @@ fn repaired() {
     let (original, copied) = (bench.on("n2", MARKS), bench.on("n3", MARKS));
     assert_eq!(original, copied, "the copy is a good one");
     let member = "docker info -f '{{.Swarm.NodeID}} {{.Swarm.LocalNodeState}}'";
-    let (node_id, started) = (bench.on("n2", member), bench.on("n2", "systemctl show docker -p MainPID"));
+    let node_id = bench.on("n2", member);
 
     // Found, refused as before, and shown.
     let mut refused = bench.skep(&["plan"]).exits(6).prints("n2, n3 have the same node ID");
@@ -55,24 +55,17 @@ fn repaired() {
     assert_eq!(bench.on("n3", MARKS), copied, "a plan changes nothing");
 
     killed_at(&bench, "make SSH host keys");
-    let run = bench.skep(&["up", "--yes", "--repair-clones"]);
-    // If the copy has got as far as to announce the addresses of n2, the other nodes forget them when it leaves.
-    let is_cut_off = !overlay_passes(&bench, "n3", "n2");
-    let run = if is_cut_off { run.exits(1).says("`skep node reboot n2` helps") } else { run.exits(0) };
-    run.prints("n3 has to be rebooted before all programs use the new machine-id");
+    let run = bench.skep(&["up", "--yes", "--repair-clones"]).exits(0);
+    run.prints("the engine of n2 restarts")
+        .prints("n3 has to be rebooted before all programs use the new machine-id");
     let marks = bench.on("n3", MARKS);
     let shared: Vec<_> = marks.lines().filter(|mark| original.lines().any(|own| own == *mark)).collect();
     assert!(shared.is_empty(), "{shared:?}");
     assert_eq!(bench.on("n2", MARKS), original);
     assert_eq!(bench.on("n2", member), node_id);
-    assert_eq!(bench.on("n2", "systemctl show docker -p MainPID"), started, "its engine was left alone");
+    assert!(overlay_passes(&bench, "n3", "n2") && overlay_passes(&bench, "n1", "n2"));
     bench
         .settles("n1", |members| members.len() == 3 && members.iter().all(|member| member.contains("Ready")));
-
-    if is_cut_off {
-        bench.skep(&["node", "reboot", "n2", "--yes"]).exits(0);
-    }
-    assert!(overlay_passes(&bench, "n3", "n2"));
 
     // Known by its new keys, and no more by those of the card.
     let recorded = |node: &str| {

@@ -1,10 +1,13 @@
 //! A run that ends with 0 has left everything running. Each test reads the containers and processes of the nodes itself.
 
+mod networks;
+mod placed;
 mod upgrades;
+mod wrapper;
 
 use std::fs;
 
-use crate::support::{Bench, Run, Test, confirmed as skep, lasting};
+use crate::support::{Bench, Run, Test, confirmed as skep};
 use crate::{hardware, registry};
 
 pub(crate) fn trials() -> Vec<Test> {
@@ -15,10 +18,18 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_server_that_the_swarm_has_given_up_is_an_error_and_is_started", given_up),
         ("a_job_is_rolled_back_and_deployed_again", job),
         ("nodes_reboot_in_turn_and_are_back_with_their_tasks", reboots),
-        ("a_node_that_sends_from_another_address_fails_its_join", second_address),
+        ("a_node_that_sends_from_another_address_fails_its_join", networks::second_address),
         ("keys_that_are_taken_out_end_what_skep_has_made", keys_taken_out),
         ("faults_of_apt_and_dpkg_and_a_missing_mkfs_are_cured", hosts),
         ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),
+        ("a_vpn_that_is_down_is_not_a_new_address", networks::vpn),
+        ("a_change_to_ipv6_names_the_restart_of_tasks", networks::other_family),
+        ("tasks_have_the_placed_files_of_their_nodes", placed::run),
+        ("a_signal_for_a_reload_holds_up_no_successor", wrapper::reload),
+        ("successors_that_wait_together_start_in_turn", wrapper::two_successors),
+        ("a_log_with_zeros_ends_with_an_error", damaged_log),
+        ("up_after_a_shutdown_leaves_no_late_node_drained", up_after_shutdown),
+        ("a_plan_says_once_what_outlasts_its_key", lasting_keys),
     ]
 }
 
@@ -112,6 +123,7 @@ fn policies() {
     skep(bench, "node drain n2").exits(0).prints("skep restarts it if the swarm does not");
     assert_eq!(running(bench, "n1"), "web_never web_once");
     skep(bench, "node activate n2").exits(0);
+    assert_eq!(running(bench, "n2"), "web_pinned");
     skep(bench, "node drain n1").exits(0);
     bench.settles_to("n2", "docker ps -q | wc -l", "3");
     assert_eq!(running(bench, "n2"), "web_never web_once web_pinned");
@@ -228,23 +240,6 @@ fn reboots() {
     skep(bench, "status").exits(0).never("needs a reboot");
 }
 
-fn second_address() {
-    let bench = &Bench::with_engine("effect-source", 2);
-    let second = bench.ip(77);
-    let interface = printed(bench, "n2", &format!("ip -o route get {} | cut -d' ' -f3", bench.address("n1")));
-    bench.on("n2", &format!("ip address add {second}/24 dev {interface}"));
-    bench.inventory(&[NODES[0], ("n2", &format!("worker, advertise: {second}"))], "");
-    let up = skep(bench, "up").exits(1).prints(&format!("n2 advertises {second}, but sends from"));
-    let up = up.says("packets of overlay networks do not pass");
-    skep(bench, "audit").exits(4).prints("overlay-ipv6");
-
-    assert!(!overlay_passes(bench, "n1", "n2"));
-    let (_, advice) = up.stdout.split_once("sudo ").unwrap();
-    bench.on("n2", advice.split('`').next().unwrap());
-    skep(bench, "status").exits(0).never("sends from");
-    assert_eq!(lasting(60, || (!overlay_passes(bench, "n1", "n2")).then_some(())), None);
-}
-
 fn keys_taken_out() {
     let bench = &Bench::with_engine("effect-keys", 1);
     bench.on("n1", "useradd added; useradd -G docker own");
@@ -261,6 +256,11 @@ fn keys_taken_out() {
         printed(bench, "n1", &format!("({script}) | xargs"))
     };
     assert_eq!(state(), "own,added 1 2 mine room skep.labels skep.node");
+    // Later versions must read these notes.
+    let notes =
+        "cat /etc/skep/docker-group; docker node inspect -f '{{index .Spec.Labels \"skep.labels\"}}' self
+        docker info -f '{{index .Swarm.Cluster.Spec.Labels \"skep.task-history\"}}'";
+    assert_eq!(bench.on("n1", notes), "added\n[\"room\"]\n5\n");
 
     bench.inventory(&NODES[..1], "");
     skep(bench, "up").exits(0);
@@ -268,6 +268,66 @@ fn keys_taken_out() {
     skep(bench, "plan --exit-code").exits(0);
     skep(bench, "undo last").exits(0);
     assert_eq!(state(), "own,added 1 2 mine room skep.labels skep.node");
+}
+
+fn lasting_keys() {
+    let bench = &swarm("effect-lasting", 1);
+    write_stack(bench, &[server("app", "", "")]);
+    let takes_passwords =
+        || printed(bench, "n1", "ls /etc/ssh/sshd_config.d | grep -c 00-skep || true") == "0";
+    bench.inventory(
+        &[("n1", "manager, first_login: {time_zone: UTC}")],
+        "stacks: {web: {files: [web.yml]}}\n",
+    );
+    skep(bench, "up").exits(0);
+    assert!(!takes_passwords());
+
+    bench.inventory(&[("n1", "manager, first_login: {keys_only: false}")], "");
+    skep(bench, "plan").exits(0).prints("the stack web has left the inventory").prints("`skep stack rm web`");
+    skep(bench, "stack rm web").exits(0);
+    skep(bench, "up").exits(0).prints("`time_zone` of n1 has left the inventory").never("the stack web");
+    assert!(takes_passwords());
+    skep(bench, "plan --exit-code").exits(0).never("has left");
+}
+
+fn damaged_log() {
+    let bench = &swarm("effect-log", 1);
+    skep(bench, &write_stack(bench, &[server("app", "", "").replace("'trap", "'seq -f line%g 9; trap")]))
+        .exits(0);
+    skep(bench, "stack logs web").exits(0).prints("line9");
+    let log = printed(bench, "n1", "docker inspect -f '{{.LogPath}}' $(docker ps -q)");
+    bench.on(
+        "n1",
+        &format!("dd if=/dev/zero of={log} bs=1 count=40 seek=$(head -3 {log} | wc -c) conv=notrunc"),
+    );
+    skep(bench, "stack logs web").exits(1).never("line9").says("lines of web_app.1@n1 are missing");
+    skep(bench, "stack logs web --tail 4").exits(0).prints("line6").prints("line9");
+}
+
+fn up_after_shutdown() {
+    let bench = &swarm("effect-shutdown", 3);
+    skep(bench, &write_stack(bench, &[server("each", "mode: global", "")])).exits(0);
+    for late in ["n3", "n1"] {
+        let dropin = "/etc/systemd/system/docker.service.d/late.conf";
+        bench.on(
+            late,
+            &format!("printf '[Service]\\nExecStartPre=sleep 25\\n' | install -D /dev/stdin {dropin}"),
+        );
+        skep(bench, "shutdown").exits(0);
+        for (node, _) in NODES {
+            bench.lab().stop_node(node).unwrap();
+            bench.lab().start_node(node).unwrap();
+        }
+        skep(bench, "up").exits(0);
+        assert_eq!(
+            printed(bench, "n1", "docker node ls --format '{{.Availability}}' | xargs"),
+            "Active Active Active"
+        );
+        for (node, _) in NODES {
+            bench.settles_to(node, "docker ps -q | wc -l", "1");
+        }
+        bench.on(late, &format!("rm {dropin}"));
+    }
 }
 
 fn hosts() {
@@ -285,6 +345,12 @@ fn hosts() {
     let cure = ["rm /var/lib/dpkg/info/sed.list", "apt-get install --reinstall sed"];
     skep(bench, "audit").exits(4).prints(cure[0]).prints(cure[1]);
     bench.on("n1", &cure.join(" && "));
+
+    let overrides = "/var/lib/dpkg/statoverride";
+    bench.on("n1", &format!("head -c 100 /dev/zero >>{overrides}"));
+    up().exits(1).says("statoverride on the host is damaged");
+    skep(bench, "audit").exits(4).prints("statoverride is damaged");
+    bench.on("n1", &format!("sed -i 's/\\x00//g' {overrides}"));
 
     up().exits(0).prints("install e2fsprogs");
     assert_eq!(printed(bench, "n1", "findmnt -no FSTYPE /srv/data"), "ext4");

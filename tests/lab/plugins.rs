@@ -40,6 +40,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("volume_plugins_are_installed_where_a_service_may_run", plugins),
         ("volumes_with_old_options_are_removed", old_volumes),
+        ("a_plugin_with_another_socket_is_named_and_removed_again", wrong_name),
     ]
 }
 
@@ -111,6 +112,7 @@ fn plugins() {
     let fail = "systemctl daemon-reload; ! systemctl start skep-plugin-shelf-use";
     bench.on("n2", &format!("sed -i '/^Type=/a ExecStartPre=false' {unit}; {fail}"));
     up("latest", sum.trim()).exits(0).prints("update the volume plugin shelf");
+    assert_eq!(bench.on("n2", "sort /etc/skep/plugins"), "own\nshelf\n");
     deploy("other", "shelf").exits(0);
     deploy("third", "own").exits(0);
     assert_eq!(bench.on("n2", "ls /srv/shelf"), "other_data\n");
@@ -142,6 +144,25 @@ fn plugins() {
     with("").exits(0).prints("remove the volume plugin own").prints("remove the volume plugin shelf");
     let left = "ls /etc/systemd/system /etc/skep | grep -c plugin; docker plugin ls -q | wc -l";
     assert_eq!(bench.on("n2", left), "0\n1\n");
+}
+
+fn wrong_name() {
+    let bench = Bench::with_registry("plugin-name", 1, None);
+    bench.on("n1", &format!("cat >/root/shelf.py <<'END'\n{SHELF}END"));
+    bench.on("n1", "systemd-run --quiet --working-directory=/root python3 -m http.server");
+    let sum = bench.on("n1", "sha256sum </root/shelf.py");
+    let program = format!("{{url: 'http://127.0.0.1:8000/shelf.py', sha256: {sum:.64}}}");
+    let plugin = format!(
+        "{{program: {{amd64: {program}, arm64: {program}}}, arguments: [/run/docker/plugins/shelf.sock, /srv/shelf]}}"
+    );
+    let up = |name: &str| {
+        bench.inventory(&[("n1", "manager")], &format!("plugins: {{{name}: {plugin}}}\n"));
+        bench.skep(&["up", "--yes"])
+    };
+    up("cupboard").exits(1).says("must be that of its socket; the node has shelf.sock");
+    assert_eq!(bench.on("n1", "find /etc/systemd /usr/local/lib -name '*cupboard*'"), "");
+    up("shelf").exits(0);
+    bench.on("n1", "docker volume create -d shelf books");
 }
 
 /// Nodes keep network volumes with old options until skep removes them.

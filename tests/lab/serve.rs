@@ -28,6 +28,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_follows_images_through_an_outer_instance", images::images),
         ("serve_stands_by_and_takes_over", standby::standby),
         ("serve_says_deployed_only_if_the_commit_runs", truth::truth),
+        ("serve_calls_no_work_of_skep_a_change_by_hand", truth::own_work),
+        ("only_one_manager_acts_after_the_first_has_booted_last", standby::late_boot),
         ("serve_follows_an_import_and_never_adds_a_writer", truth::imports),
         ("serve_updates_only_what_is_new_and_removes_replaced_images", updates::updates),
         ("serve_starts_nothing_without_its_pin_and_adds_no_second_writer", data::pins_and_writers),

@@ -137,7 +137,8 @@ impl Kind for Sshd {
     }
 }
 
-fn path(name: &str) -> PathBuf {
+/// The path of the file with this name.
+pub fn path(name: &str) -> PathBuf {
     PathBuf::from(format!("{FOLDER}/{name}"))
 }
 

@@ -16,6 +16,7 @@ pub mod health;
 mod holdings;
 mod host;
 pub mod kept_labels;
+pub mod lasting;
 pub(crate) mod leaderless;
 pub mod local_files;
 pub(crate) mod lost;

@@ -56,6 +56,7 @@ use crate::cluster::{Finding, Severity};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::volumes::VolumeAction;
 
+pub use clones::originals::restart_originals;
 pub use clones::{CopiedMembership, Repair, repairs};
 pub use clones::{KEYS, NEW_MACHINE_ID};
 pub use engine::present::{is_engine_held, present_engine_source};

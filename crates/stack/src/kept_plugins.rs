@@ -9,10 +9,13 @@ use super::image::Image;
 use super::plugins::{drivers, is_among};
 use super::program;
 
-/// Notes that skep has installed a plugin.
+/// Notes a plugin before skep installs it, so that a killed run forgets none.
 pub const NOTE: &str = r#"set -e
-mkdir -p "$(dirname @NOTES@)"
-grep -qsxF @NAME@ @NOTES@ || echo @NAME@ >>@NOTES@
+name=@NAME@ notes=@NOTES@
+mkdir -p "${notes%/*}"
+{ grep -svxF "$name" "$notes" || true; echo "$name"; } >"$notes.new"
+sync "$notes.new"
+mv "$notes.new" "$notes"
 "#;
 
 /// Removes a plugin of either kind, and then its note. The engine refuses if a volume still needs it.

@@ -5,4 +5,5 @@ mod files;
 mod manual;
 mod raw_json;
 mod remedies;
+mod taken_out;
 mod traps;

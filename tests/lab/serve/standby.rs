@@ -6,7 +6,7 @@ use skep::wire::{self, Answer, Reply, frame};
 
 use super::{House, PUSH, service};
 use crate::advice::follow_with;
-use crate::support::Bench;
+use crate::support::{Bench, lasting};
 
 const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
 const IMAGE: &str = "localhost:1/sh:1";
@@ -77,6 +77,24 @@ pub(super) fn standby() {
     let script = "docker exec $(docker ps -q -f name=web_app | head -1) cat /greeting 2>/dev/null || true";
     house.bench.settles_within(std::time::Duration::from_secs(180), "n1", script, "without a quorum");
     nothing_is_left(&house);
+}
+
+pub(super) fn late_boot() {
+    let house = House { bench: Bench::with_registry("late-boot", 3, None) };
+    house.bench.inventory(&NODES, "serve: {on: [n1, n2], every: 1h, images: {'*': tell}}\n");
+    house.skep("up --yes").exits(0);
+    let settles_to = |text: &str| {
+        let is_right = |status: &String| status.contains(text) && status.matches("acts;").count() == 1;
+        assert_eq!(
+            lasting(60, || Some(house.skep("serve status").stdout).filter(|status| !is_right(status))),
+            None
+        );
+    };
+    house.bench.on("n1", "systemctl stop skep-serve");
+    house.bench.on("n2", "systemctl restart skep-serve");
+    settles_to("does not run");
+    house.bench.on("n1", "systemctl start skep-serve");
+    settles_to("stands by for n1");
 }
 
 /// Asks n3 with the key that n1 has.

@@ -31,6 +31,36 @@ pub(super) fn truth() {
     house.skep("serve now").exits(0).prints("web_app still runs, but its stack has left the inventory");
 }
 
+pub(super) fn own_work() {
+    let house = &install("own-work");
+    stack(house, IMAGE, "side", "ahead");
+    house.skep("up --yes").exits(0);
+    house.skep("serve status").exits(0).prints("changed by skep since the last poll").never("by hand");
+    house.skep("serve now").exits(0).prints("commit and push").never("by hand");
+    commit(house, "");
+    house.skep("serve now").exits(0);
+    house.skep("serve status").exits(0).prints(" deployed ");
+
+    let with_data = service("side", IMAGE, &format!("volumes: ['data:/data'], {ON_HOST}"));
+    house.write("web.yml", format!("services:\n{with_data}volumes: {{data: }}\n{HOST_NETWORK}"));
+    commit(house, "");
+    house.bench.on("n1", "systemctl kill -s USR1 --kill-whom main skep-serve");
+    let ledger = "docker config inspect skep-serve -f '{{.Spec.Labels}}'";
+    house.bench.succeeds_on("n1", &format!("{ledger} | grep -q '\"sent\":' && systemctl stop skep-serve"));
+    house.skep("serve status").exits(1).prints("changed by skep").never("by hand");
+    house.skep("up --yes").exits(0);
+    house.skep("serve now").exits(0).never("by hand");
+
+    house.bench.on("n1", "echo 1 >/var/lib/docker/volumes/web_data/_data/rows");
+    house.skep("volume use web_data n1 --yes").exits(0);
+    assert!(house.inspect("web_side", ".Spec.TaskTemplate.Placement").contains("skep.volume.web_data"));
+    house.skep("serve status").exits(0).prints(" deployed ");
+
+    house.skep("node drain n1 --yes").exits(0);
+    house.skep("serve status").exits(1).prints("0/1 running");
+    house.skep("node activate n1 --yes").exits(0);
+}
+
 /// `serve` has no `hosts`, so only the user can switch.
 pub(super) fn imports() {
     let house = &install("served-import");

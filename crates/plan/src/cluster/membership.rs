@@ -348,6 +348,11 @@ impl Membership {
         self.records().any(role_differs) || self.standings.values().any(tries)
     }
 
+    /// Whether skep has drained a member and has yet to make it available again, as after a shutdown.
+    pub fn has_drained_members(&self) -> bool {
+        self.records().any(|record| record.labels.contains_key(AVAILABILITY_LABEL))
+    }
+
     /// The record of a node of the inventory. None if the node is not a member.
     pub fn record(&self, name: &NodeName) -> Option<&SwarmNode> {
         let NodeStanding::Member { node_id, .. } = self.standing(name) else { return None };

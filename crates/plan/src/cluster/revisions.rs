@@ -9,6 +9,7 @@ use skep_agent::facts::engine::Cluster;
 use skep_inventory::model::{Inventory, NodeName, Role};
 
 use crate::cluster::REVISIONS_LABEL;
+use crate::cluster::lasting::LastingEffects;
 
 /// Version of the label's JSON. Labels of other versions are ignored.
 const VERSION: u32 = 1;
@@ -66,6 +67,8 @@ pub struct Revisions {
     pub nodes: BTreeMap<NodeName, Role>,
     /// The newest comes first.
     pub list: Vec<Revision>,
+    #[serde(default, skip_serializing_if = "LastingEffects::is_empty")]
+    lasting: LastingEffects,
 }
 
 impl Revisions {
@@ -74,6 +77,11 @@ impl Revisions {
         let read =
             cluster.labels.get(REVISIONS_LABEL).and_then(|text| serde_json::from_str::<Self>(text).ok());
         read.filter(|revisions| revisions.version == VERSION).unwrap_or_default()
+    }
+
+    /// The effects of the newest revision that outlast their keys.
+    pub fn lasting(&self) -> &LastingEffects {
+        &self.lasting
     }
 
     /// The revisions that came after this state of a file. Its content decides that if the swarm has seen it, because a
@@ -92,14 +100,19 @@ impl Revisions {
         user: &str,
         when: Timestamp,
     ) -> Option<String> {
+        let lasting = LastingEffects::of(inventory);
         if self.list.first().is_some_and(|newest| newest.file.sum == file.sum) {
+            // An earlier skep has noted no effects.
+            if self.lasting.is_empty() && !lasting.is_empty() {
+                return serde_json::to_string(&Self { lasting, ..self }).ok();
+            }
             return None;
         }
         let nodes = inventory.nodes.iter().map(|node| (node.name.clone(), node.role)).collect();
         let changes = if self.list.is_empty() { Vec::new() } else { changes(&self.nodes, &nodes) };
         self.list.insert(0, Revision { file: file.clone(), user: user.to_owned(), when, changes });
         self.list.truncate(KEPT);
-        serde_json::to_string(&Self { version: VERSION, nodes, list: self.list }).ok()
+        serde_json::to_string(&Self { version: VERSION, nodes, list: self.list, lasting }).ok()
     }
 }
 

@@ -92,6 +92,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     let texts = Texts::new(&inventory.templates, node);
     let mut keys = engine::keys(inventory, &texts);
     keys.extend(first_login::key(node));
+    keys.extend(first_login::unwanted_settings(node));
     keys.push(super::group::key());
     keys.push(Key::File(super::volumes::OWN_PLUGINS.into()));
     keys.extend(clones::keys(choices));

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use skep_agent::host::Fault;
-use skep_agent::resource::{Key, Observed, Resource, account, basics, file, sshd, wizard};
+use skep_agent::resource::{
+    Change, Key, Observed, Resource, TextChange, account, basics, file, sshd, wizard,
+};
 use skep_base::words::list;
 use skep_inventory::SecretSource;
 use skep_inventory::model::{Login, Node, NodeName};
@@ -43,6 +45,8 @@ impl FirstLogin {
 /// Allows logins only with keys. sshd uses the first value that it finds for a setting. Whether root may log in stays
 /// as it is.
 const KEYS_ONLY: &str = "# Written by skep.\nPasswordAuthentication no\nKbdInteractiveAuthentication no\n";
+
+const SSHD_FILE: &str = "00-skep.conf";
 
 /// The empty file that marks a host on which skep has dealt with the image's password of this user; see
 /// `fleet::first_login`.
@@ -84,10 +88,28 @@ pub(super) fn wanted(node: &Node) -> Vec<Resource> {
     let basics = (basics != basics::Desired::default()).then_some(Resource::Basics(basics));
     // If the inventory itself logs in with a password, such logins stay allowed.
     let keys_only = first.keys_only && node.login.password.is_none();
-    let sshd = keys_only.then(|| {
-        Resource::Sshd(sshd::Desired { name: "00-skep.conf".to_owned(), text: KEYS_ONLY.to_owned() })
-    });
+    let sshd = keys_only
+        .then(|| Resource::Sshd(sshd::Desired { name: SSHD_FILE.to_owned(), text: KEYS_ONLY.to_owned() }));
     account.into_iter().chain(basics).chain(sshd).chain([Resource::Wizard(())]).collect()
+}
+
+/// The key of skep's settings for the SSH server, if `keys_only: false` asks for a node without them.
+pub(super) fn unwanted_settings(node: &Node) -> Option<Key> {
+    let first = node.first_login.as_ref()?;
+    (!first.keys_only).then(|| Key::Sshd(SSHD_FILE.to_owned()))
+}
+
+/// Removes those settings, unless somebody has edited them.
+pub(super) fn allow_passwords(node: &Node, host: &Host) -> Option<Step> {
+    let Ok(Observed::Sshd(observed)) = host.observed.get(&unwanted_settings(node)?)? else { return None };
+    if observed.text.as_deref() != Some(KEYS_ONLY) {
+        return None;
+    }
+    let file = TextChange { path: sshd::path(SSHD_FILE), before: observed.text.clone(), after: None };
+    Some(Step::change(
+        &node.name,
+        Change::Sshd(sshd::Change { name: SSHD_FILE.to_owned(), file: Some(file) }),
+    ))
 }
 
 /// The first logins, in the order of the inventory.

@@ -5,7 +5,7 @@ use skep_inventory::model::Node;
 
 use super::draft::Draft;
 use super::templates::Texts;
-use super::{Plan, desire, placed, shares, storage, unmounted};
+use super::{Plan, desire, first_login, placed, shares, storage, unmounted};
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{Action, Origin, PhaseName};
 use crate::rules::{clocks, nfs};
@@ -18,6 +18,7 @@ pub(super) fn compare_all(view: &ClusterView<'_>, draft: &mut Draft) {
         }
         draft.phase(PhaseName::Files).extend(placed::removals(view.inventory, node, host));
         compare(node, host, view, draft);
+        draft.phase(PhaseName::FirstLogin).extend(first_login::allow_passwords(node, host));
 
         let Draft { phases, plan } = draft;
         let has_steps =

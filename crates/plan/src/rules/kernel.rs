@@ -83,3 +83,22 @@ fn options_lacking(_: &Node, host: &Host) -> Vec<&'static str> {
     let missing = host.boot().into_iter().flat_map(|boot| &boot.missing);
     missing.filter_map(|name| built_without(&host.facts.kernel.options, name)).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::{World, serving};
+
+    #[test]
+    fn only_a_node_that_mounts_an_smb_share_needs_cifs() {
+        let mut world = World::new("home").manager("n1").manager("n2").manager("n3");
+        world.inventory.shares =
+            serving("{on: n1}\nshares: {films: {from: //nas/films, mount: {at: /mnt/films, on: [n1, n2]}}}")
+                .shares;
+        for node in ["n2", "n3"] {
+            world.facts_mut(node).kernel.options.insert("CIFS".into(), Support::Missing);
+        }
+        let messages: Vec<_> = warnings(&world.view()).into_iter().map(|warning| warning.message).collect();
+        assert_eq!(messages, ["the kernel of n2 lacks CONFIG_CIFS: its SMB shares cannot be mounted"]);
+    }
+}

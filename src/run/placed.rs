@@ -1,0 +1,84 @@
+//! Restarts the tasks that were started with older placed files than their nodes have, if `restart` asks for that.
+//!
+//! A deployment does that too, but it knows only the files of this computer, and not every run has one.
+
+use std::collections::BTreeSet;
+
+use skep_agent::resource::{Change, tree};
+use skep_docker::Service;
+use skep_exec::apply::stack::change::StackExecutor;
+use skep_gate::{Origin, StackChange};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::plan::{Action, Plan};
+use skep_stack::placed::{restarted, stale_tasks};
+
+use crate::run::options::Caller;
+use crate::run::stack::START_LIMIT;
+use crate::run::workflow::Workflow;
+use crate::run::{execute, gate, joined, manager};
+
+/// The IDs of the tasks whose files a plan has just changed. Sends no request if it has changed none.
+pub(super) async fn stale_after(flow: &Workflow<'_>, plan: &Plan) -> BTreeSet<String> {
+    let changes = changes(flow, plan);
+    // `skep serve` deploys the stacks of the same commit next, and must leave paused services alone.
+    if changes.is_empty() || flow.run.common.caller != Caller::User {
+        return BTreeSet::new();
+    }
+    let Some(manager) = manager::of(&flow.run, &flow.fleet) else { return BTreeSet::new() };
+    let swarm = manager.task_snapshot().await.unwrap_or_default();
+    changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)).collect()
+}
+
+/// A node that joins has its files before its first task.
+fn changes<'p>(flow: &Workflow<'_>, plan: &'p Plan) -> Vec<(&'p NodeName, &'p tree::Change)> {
+    let newcomers = Vec::from_iter(joined::newcomers(plan));
+    let mut changes = Vec::new();
+    for (_, step) in plan.steps() {
+        let Action::Change(Change::Tree(change)) = &step.action else { continue };
+        let restarts =
+            flow.run.inventory.files.iter().any(|placed| placed.restart && placed.to == change.path);
+        if restarts && !newcomers.contains(&step.node) && !flow.has_failed(&step.node) {
+            changes.push((&step.node, change));
+        }
+    }
+    changes
+}
+
+/// Restarts the services that still have such a task. If that is not done, the run names them, because the next one cannot.
+pub(super) async fn restart_stale(flow: &mut Workflow<'_>) {
+    let stale = std::mem::take(&mut flow.stale_tasks);
+    if stale.is_empty() {
+        return;
+    }
+    let Some(manager) = manager::of(&flow.run, &flow.fleet) else { return };
+    let swarm = manager.snapshot().await.unwrap_or_default();
+    let is_stale = |service: &&Service| {
+        swarm.tasks_of(service).any(|task| task.should_run() && stale.contains(task.id()))
+    };
+    let services: Vec<_> = swarm.services.iter().filter(is_stale).collect();
+    if services.is_empty() {
+        return;
+    }
+    // After a deployment that has failed or was declined, the new files may not fit the old service.
+    if flow.code.is_none() {
+        let files = &flow.run.inventory.files;
+        let next = services.iter().map(|service| (*service, restarted(service.spec(), files)));
+        let change = StackChange::replace(next, &swarm);
+        let connections = flow.connections();
+        let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
+        let replace = async |executor: &StackExecutor<'_>| executor.replace(None).await;
+        if let Some(change) = flow.agree_on_services("Restart this with its changed files?", decision)
+            && execute::with_images(connections, &manager, &change, START_LIMIT, replace).await
+        {
+            return;
+        }
+    }
+    flow.differences.extend(services.into_iter().map(|service| not_restarted(service).into()));
+}
+
+fn not_restarted(service: &Service) -> Finding {
+    let name = service.name();
+    let help = format!("if these files are right, run `skep stack restart {name}`");
+    Finding::of_service(name, "its placed files have changed, and it does not run with the new ones", help)
+}

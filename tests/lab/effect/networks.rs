@@ -1,0 +1,51 @@
+//! Addresses with which a swarm looks healthy, or broken, and is not.
+
+use super::{NODES, overlay_passes, printed};
+use crate::support::{Bench, confirmed as skep, lasting};
+
+pub(super) fn second_address() {
+    let bench = &Bench::with_engine("effect-source", 2);
+    let second = bench.ip(77);
+    let interface = printed(bench, "n2", &format!("ip -o route get {} | cut -d' ' -f3", bench.address("n1")));
+    bench.on("n2", &format!("ip address add {second}/24 dev {interface}"));
+    bench.inventory(&[NODES[0], ("n2", &format!("worker, advertise: {second}"))], "");
+    let up = skep(bench, "up").exits(1).prints(&format!("n2 advertises {second}, but sends from"));
+    let up = up.says("packets of overlay networks do not pass");
+    skep(bench, "audit").exits(4).prints("overlay-ipv6");
+
+    assert!(!overlay_passes(bench, "n1", "n2"));
+    let (_, advice) = up.stdout.split_once("sudo ").unwrap();
+    bench.on("n2", advice.split('`').next().unwrap());
+    skep(bench, "status").exits(0).never("sends from");
+    assert_eq!(lasting(60, || (!overlay_passes(bench, "n1", "n2")).then_some(())), None);
+}
+
+pub(super) fn vpn() {
+    let bench = &Bench::with_engine("effect-vpn", 2);
+    let address = bench.ip(77);
+    let connect = format!(
+        "ip address add {address}/32 dev host0; ip route prepend {}/24 dev host0 src {address}",
+        bench.ip(0)
+    );
+    bench.on("n2", &connect);
+    bench.inventory(&[NODES[0], ("n2", &format!("worker, advertise: {address}"))], "");
+    skep(bench, "up").exits(0);
+    let member = || printed(bench, "n2", "docker info -f '{{.Swarm.NodeID}} {{.Swarm.NodeAddr}}'");
+    let before = member();
+
+    bench.on("n2", &format!("ip address delete {address}/32 dev host0"));
+    skep(bench, "status").exits(1).prints("a VPN or another interface that is down");
+    assert_ne!(skep(bench, "up").code, 0);
+    bench.on("n2", &connect);
+    let red_status = lasting(90, || Some(skep(bench, "status")).filter(|status| status.code != 0));
+    assert!(red_status.is_none(), "{red_status:?}");
+    assert_eq!(member(), before);
+}
+
+pub(super) fn other_family() {
+    let bench = &super::swarm("effect-family", 1);
+    bench.on("n1", "ip address add fd00:5e::1/64 dev host0 nodad");
+    bench.inventory(&[("n1", "manager, advertise: 'fd00:5e::1'")], "");
+    skep(bench, "up").exits(0).prints("n1 changes between IPv4 and IPv6").prints("skep stack restart");
+    skep(bench, "plan --exit-code").exits(0).never("between IPv4 and IPv6");
+}
