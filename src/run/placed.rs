@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 
 use skep_agent::resource::{Change, tree};
 use skep_docker::Service;
+use skep_event::Command;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_gate::{Origin, StackChange};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::{Action, Plan};
-use skep_stack::placed::{restarted, stale_tasks};
+use skep_stack::placed::{OnNodes, restarted, stale_tasks};
 
 use crate::run::options::Caller;
 use crate::run::stack::START_LIMIT;
@@ -45,7 +46,7 @@ fn changes<'p>(flow: &Workflow<'_>, plan: &'p Plan) -> Vec<(&'p NodeName, &'p tr
     changes
 }
 
-/// Restarts the services that still have such a task. If that is not done, the run names them, because the next one cannot.
+/// Restarts the services that still have such a task. If that is not done, the run names them, because the next one may not know.
 pub(super) async fn restart_stale(flow: &mut Workflow<'_>) {
     let stale = std::mem::take(&mut flow.stale_tasks);
     if stale.is_empty() {
@@ -62,7 +63,7 @@ pub(super) async fn restart_stale(flow: &mut Workflow<'_>) {
     }
     // After a deployment that has failed or was declined, the new files may not fit the old service.
     if flow.code.is_none() {
-        let files = &flow.run.inventory.files;
+        let files = on_nodes(flow);
         let next = services.iter().map(|service| (*service, restarted(service.spec(), files)));
         let change = StackChange::replace(next, &swarm);
         let connections = flow.connections();
@@ -75,6 +76,15 @@ pub(super) async fn restart_stale(flow: &mut Workflow<'_>) {
         }
     }
     flow.differences.extend(services.into_iter().map(|service| not_restarted(service).into()));
+}
+
+fn on_nodes<'f>(flow: &'f Workflow<'_>) -> OnNodes<'f> {
+    let has_reached_all =
+        flow.run.choices.limit.is_none() && flow.fleet.unreachable.is_empty() && flow.is_well();
+    if has_reached_all && flow.run.command != Command::Undo {
+        return OnNodes::Current(&flow.run.inventory.files);
+    }
+    OnNodes::Other
 }
 
 fn not_restarted(service: &Service) -> Finding {

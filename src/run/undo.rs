@@ -14,6 +14,7 @@ use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::settle;
 use crate::run::settle::Differences;
+use crate::run::stack::served;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit, placed};
 
@@ -46,6 +47,9 @@ async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool)
     } else if let Some(plan) = flow.agree("Put this back?", decision) {
         execute::steps(flow, &plan).await;
         settle::verify(flow, |flow| left(flow, past_run)).await;
+        if !plan.is_empty() {
+            served::note_hosts(flow.connections()).await;
+        }
         Box::pin(placed::restart_stale(flow)).await;
     }
     Ok(())

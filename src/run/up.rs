@@ -202,6 +202,9 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     if !is_whole {
         return;
     }
+    if flow.run.choices.limit.is_none() {
+        stack::served::note_hosts(flow.connections()).await;
+    }
     // A stack that fails must not keep its fix from arriving.
     let code = flow.code.take();
     flow.code =

@@ -16,6 +16,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_drain_names_a_task_without_room_and_fails_if_a_successor_does", no_successor),
         ("a_successor_gets_the_login_of_today", new_password),
         ("a_server_that_the_swarm_has_given_up_is_an_error_and_is_started", given_up),
+        ("servers_without_ports_are_started_after_a_reboot_by_hand", reboot_by_hand),
         ("a_job_is_rolled_back_and_deployed_again", job),
         ("nodes_reboot_in_turn_and_are_back_with_their_tasks", reboots),
         ("a_node_that_sends_from_another_address_fails_its_join", networks::second_address),
@@ -203,6 +204,26 @@ fn given_up() {
     bench.inventory(&NODES[..1], &format!("{stacks}engine: {{options: {{log-level: warn}}}}\n"));
     skep(bench, "up").exits(0).says("restarted by skep");
     assert_eq!(running(bench, "n1"), "web_app");
+}
+
+fn reboot_by_hand() {
+    let bench = &swarm("effect-by-hand", 2);
+    let policies = [("always", "any"), ("once", "on-failure"), ("slow", "any, delay: 1h")];
+    let on_worker = "placement: {constraints: [node.role == worker]}";
+    write_stack(
+        bench,
+        &policies.map(|(name, policy)| {
+            server(name, &format!("{on_worker}, restart_policy: {{condition: {policy}}}"), "")
+        }),
+    );
+    bench.inventory(&NODES[..2], "stacks: {web: {files: [web.yml]}}\n");
+    skep(bench, "up").exits(0);
+    // systemd ends the containers while their engine still reports to the swarm.
+    bench.on("n2", "sleep 15; kill $(docker inspect -f '{{.State.Pid}}' $(docker ps -q)); sleep 8; systemctl restart docker");
+    bench.settles_to("n2", "docker ps -q | wc -l", "1");
+    skep(bench, "status").exits(1).never("finished");
+    skep(bench, "up").exits(0);
+    assert_eq!(running(bench, "n2"), "web_always web_once web_slow");
 }
 
 fn job() {

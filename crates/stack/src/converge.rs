@@ -145,9 +145,21 @@ impl ServiceWatcher {
         let any = |wanted| states.iter().any(|(state, _)| *state == wanted);
         self.stuck = any(Replica::Unplaced).then(|| self.stuck.unwrap_or(now));
         any(Replica::GivenUp)
+            || next_try_is_far(replicas, states)
             || self.failed.values().any(|failed| failed.len() >= TRIES)
             || self.stuck.is_some_and(|since| now >= since + SCHEDULING)
     }
+}
+
+/// Whether a task has failed, and its successor waits longer than a user would.
+fn next_try_is_far(replicas: &Replicas<'_>, states: &[(Replica, &Task)]) -> bool {
+    const FAR: Duration = Duration::from_secs(600);
+    let has_failed = |(_, task): &(Replica, &Task)| replicas.has_failed(task);
+    // An update may still be rolled back.
+    if replicas.is_updating() || replicas.service.spec().template().restart_delay() < Some(FAR) {
+        return false;
+    }
+    states.iter().any(has_failed) && replicas.tasks.iter().any(|task| task.is_delayed())
 }
 
 /// Whether no new task speaks against going on with an update. Between two rejected tasks, a replica has no state.

@@ -47,6 +47,9 @@ pub struct Ledger {
     /// The [`fingerprint`] of what skep itself has last made of a service, until that is as committed. None if it has removed it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sent: BTreeMap<String, Option<String>>,
+    /// Whether `skep undo` has changed hosts since the last `skep up`. Then they may lack any part of the inventory.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub undone: bool,
 }
 
 /// The result of the last commit.

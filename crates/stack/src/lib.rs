@@ -57,6 +57,7 @@ mod ports;
 pub mod recovery;
 mod replicas;
 mod scalar;
+mod servers;
 mod units;
 pub mod unmatched;
 mod variables;

@@ -60,12 +60,23 @@ fn changes_content(change: &tree::Change, bound: &Path) -> bool {
     change.put.keys().chain(&change.remove).any(|name| path(name).starts_with(bound))
 }
 
-/// The specification that restarts a service. It has the label that the next deployment would write, so that this does not
-/// restart it again.
-pub fn restarted(running: &Spec, files: &[Placed]) -> Spec {
+/// Which files the nodes have after a run.
+#[derive(Debug, Clone, Copy)]
+pub enum OnNodes<'a> {
+    /// All have these files of this computer, so the next deployment need not restart anything.
+    Current(&'a [Placed]),
+    /// Some may have other ones, so it has to.
+    Other,
+}
+
+/// The specification that restarts a service.
+pub fn restarted(running: &Spec, on_nodes: OnNodes<'_>) -> Spec {
     let mut spec = running.clone();
     if running.template().container_labels().get(LABEL).is_some() {
-        bind(&mut spec, files);
+        match on_nodes {
+            OnNodes::Current(files) => bind(&mut spec, files),
+            OnNodes::Other => spec.set_container_label(LABEL, "other"),
+        }
     }
     spec.force_update();
     spec

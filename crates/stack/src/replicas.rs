@@ -1,28 +1,22 @@
 //! The tasks of one service, grouped by the replica that they belong to.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::time::Duration;
 
 use jiff::SignedDuration;
 use skep_docker::{Member, Service, SwarmSnapshot, Task, TaskState, UpdateState};
 
 use super::placement::may_start_on;
+use super::servers::was_cut_short;
 
 /// Tasks that fail sooner than this after their start count as one series.
 const SHORT_LIFE: SignedDuration = SignedDuration::from_secs(120);
 
 /// With such a delay before each restart, a task that ends is meant to run periodically.
-const PERIODIC: Duration = Duration::from_secs(30);
+pub(super) const PERIODIC: Duration = Duration::from_secs(30);
 
 /// Within this time after a change, the scheduler has tried again to place a task.
 pub(super) const NEXT_TRY: Duration = Duration::from_secs(3);
-
-/// When a node reports its tasks, from the moment at which the managers note that it is back. Their clocks differ a little.
-const FIRST_REPORT: Range<SignedDuration> = SignedDuration::from_millis(-500)..SignedDuration::from_secs(5);
-
-/// A task that ends sooner than this was not cut short by a restart of its node, as far as skep can know.
-const LIFE_OF_A_SERVER: SignedDuration = SignedDuration::from_mins(1);
 
 const NO_PORT: &str = "port already in use";
 
@@ -32,7 +26,7 @@ const NO_ROOM: [&str; 3] = [NO_PORT, "insufficient resources", "max replicas per
 /// What a replica does with the newest specification, and the task that shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Replica {
-    /// It has failed, and gets no new task.
+    /// It has ended, and gets no new task, or only after a long delay.
     GivenUp,
     /// Its tasks fail again and again.
     Crashes,
@@ -163,7 +157,27 @@ impl<'a> Replicas<'a> {
         if self.is_periodic() && before.is_some_and(|before| self.has_succeeded(before)) {
             return Some((Replica::Finished, task));
         }
+        if let Some(state) = self.during_long_delay(task, &tasks[..at]) {
+            return Some(state);
+        }
         Some((Replica::Starts, before.filter(|before| self.has_failed(before)).unwrap_or(task)))
+    }
+
+    /// The state of a replica whose next task waits for a long delay, after something else than its program has ended a task.
+    fn during_long_delay(&self, next: &'a Task, earlier: &[&'a Task]) -> Option<(Replica, &'a Task)> {
+        let last = *earlier.last()?;
+        let has_waited = !self.swarm.is_alive(last) && self.age(last).is_some_and(|age| age >= NEXT_TRY);
+        if !(self.is_periodic() && next.is_delayed() && self.is_current(last) && has_waited) {
+            return None;
+        }
+        // A drain or a lost node also replaces a task that only waits.
+        let last_run = earlier.iter().rfind(|task| {
+            !matches!(task.state(), TaskState::Shutdown | TaskState::Ready) && self.is_current(task)
+        });
+        if last_run.is_some_and(|task| self.has_succeeded(task)) {
+            return Some((Replica::Finished, next));
+        }
+        self.was_stopped_from_outside(last).then_some((Replica::GivenUp, last))
     }
 
     /// The swarm makes the successor of a task when it tells that task to stop, or never. Only jobs get theirs later.
@@ -215,26 +229,16 @@ impl<'a> Replicas<'a> {
         if self.service.spec().is_job() {
             return true;
         }
-        let is_one_shot = self.may_end() && !self.is_stopped_server(task);
-        !task.template().has_health_check() && (is_one_shot || self.is_periodic())
-    }
-
-    /// Whether a task that has ended with 0 is a server. It is if it has ports, or if it has run for a while, and its node
-    /// has reported its end right after a restart.
-    fn is_stopped_server(&self, task: &Task) -> bool {
-        if self.service.spec().ports().next().is_some() {
-            return true;
-        }
-        let has_just_come_back =
-            |member: &Member| FIRST_REPORT.contains(&task.since().duration_since(member.updated()));
-        task.since().duration_since(task.created()) > LIFE_OF_A_SERVER
-            && self.swarm.member_of(task).is_some_and(has_just_come_back)
+        let is_meant_to_end = self.may_end() || self.is_periodic();
+        is_meant_to_end
+            && !task.template().has_health_check()
+            && !was_cut_short(task, self.service, self.swarm)
     }
 
     /// Whether a task has ended through a drain, a reboot or the loss of its node, and not through its own program.
     pub(super) fn was_stopped_from_outside(&self, task: &Task) -> bool {
         match task.state() {
-            TaskState::Complete => self.is_stopped_server(task),
+            TaskState::Complete => was_cut_short(task, self.service, self.swarm),
             TaskState::Failed => task.has_ended_with_engine() || task.was_killed(),
             TaskState::Rejected => task.is_evicted(),
             _ => true,

@@ -66,7 +66,7 @@ impl MergedLogs {
     ) -> Self {
         let silence = match &nodes_down(&logs, &swarm)[..] {
             [] => (SILENCE, "a node has not sent all its lines".to_owned()),
-            nodes => (EXPECTED_SILENCE, format!("the lines of {} are missing", list(nodes))),
+            nodes => (EXPECTED_SILENCE, missing_lines(nodes)),
         };
         let next = |(service, mut log): (String, Logs)| async move {
             Some(((service.clone(), log.next().await?), (service, log)))
@@ -94,7 +94,9 @@ impl MergedLogs {
                 () = sleep_until(self.due), if !self.follows || !self.lines.is_empty() => None,
             };
             match next {
-                Some(Some((_, Line { time: None, text, .. }))) => return Next::Note(text),
+                Some(Some((_, Line { time: None, text, .. }))) => {
+                    return Next::Note(self.in_plain_words(text));
+                }
                 Some(Some((service, line))) => self.add(&service, line).await,
                 Some(None) if self.follows => {
                     return Next::End(Err("the manager has ended the logs".to_owned()));
@@ -105,6 +107,13 @@ impl MergedLogs {
             }
         }
         Next::Lines
+    }
+
+    /// The engine names a node that is off by its ID, inside an error of its RPC.
+    fn in_plain_words(&self, note: String) -> String {
+        let is_named = |member: &&Member| note.contains(&format!("node {} is not available", member.id()));
+        let nodes: Vec<_> = self.swarm.members.iter().filter(is_named).map(Member::name).collect();
+        if nodes.is_empty() { note } else { format!("warning: {}", missing_lines(&nodes)) }
     }
 
     /// The lines so far, sorted.
@@ -145,6 +154,10 @@ impl MergedLogs {
         }
         self.origins[task].clone()
     }
+}
+
+fn missing_lines(nodes: &[&str]) -> String {
+    format!("the lines of {} are missing", list(nodes))
 }
 
 fn nodes_down<'o>(logs: &[(String, Logs)], swarm: &'o SwarmSnapshot) -> Vec<&'o str> {

@@ -17,6 +17,7 @@ use skep_stack::load::Project;
 use skep_stack::source::clean;
 
 use crate::run::Run;
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::manager;
 use crate::run::options::Caller;
@@ -82,6 +83,17 @@ pub(crate) async fn refuse_old_checkout(flow: &mut Workflow<'_>) {
     if let Some(refusal) = behind(&flow.run, &manager).await {
         flow.show(&Plan::refused(vec![refusal]));
     }
+}
+
+/// Lets `skep serve` know that an undo has changed the hosts, or that a whole `skep up` has followed.
+pub(crate) async fn note_hosts(connections: Connections<'_>) {
+    let Connections { run, fleet, .. } = connections;
+    if !fleet.hosts.values().any(serve::is_on) {
+        return;
+    }
+    let Some(manager) = manager::of(run, fleet) else { return };
+    let undone = run.command == skep_event::Command::Undo;
+    let _ = ledger::change(manager.api(), |ledger| ledger.undone = undone && ledger.commit.is_some()).await;
 }
 
 /// The files of the checkout that a stack reads and git does not track, by their paths from the inventory's folder.

@@ -23,12 +23,13 @@ pub(super) fn run() {
     assert_eq!([in_task(), tasks()], ["two", "2"]);
     skep(bench, "undo last").exits(0);
     assert_eq!(in_task(), "one");
+    // So a run that is killed after it has placed the file leaves the restart to the next one.
+    skep(bench, "stack diff web --exit-code").exits(3);
 
     write("three");
     skep(bench, "up --limit n2").exits(0);
     assert_eq!(in_task(), "three");
     skep(bench, "up").exits(0);
-    assert_eq!(tasks(), "4");
 
     // The stack is deployed before the nodes have the file.
     write("four");

@@ -56,6 +56,14 @@ pub(super) fn own_work() {
     assert!(house.inspect("web_side", ".Spec.TaskTemplate.Placement").contains("skep.volume.web_data"));
     house.skep("serve status").exits(0).prints(" deployed ");
 
+    inventory(house, &format!("{STACKS}\nswarm: {{task_history: 3}}"), "");
+    house.skep("up --yes").exits(0);
+    house.skep("undo last --yes").exits(0);
+    commit(house, "");
+    house.skep("serve now").exits(0).prints("hosts will change with the next `skep up`");
+    house.skep("up --yes").exits(0);
+    house.skep("serve status").exits(0).prints(" deployed ");
+
     house.skep("node drain n1 --yes").exits(0);
     house.skep("serve status").exits(1).prints("0/1 running");
     house.skep("node activate n1 --yes").exits(0);

@@ -70,7 +70,7 @@ fn a_task_without_a_successor_is_cured_once() {
     for policy in [json!({"Condition": "none"}), json!({"MaxAttempts": 3})] {
         assert_eq!(
             moved(&json!({"RestartPolicy": policy}), &[]),
-            "1: ForcedUpdate; 12: now has 0/1 running: its task was stopped; its `restart_policy` allows no new task"
+            "1: ForcedUpdate; 12: now has 0/1 running: its task was stopped; its `restart_policy` allows no new task now"
         );
     }
 }

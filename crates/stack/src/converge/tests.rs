@@ -426,7 +426,7 @@ fn a_server_that_was_told_to_stop_is_never_finished() {
 fn a_task_on_a_lost_node_that_gets_no_successor_is_an_error() {
     let lost = with(with(task(1, 1, "running"), "NodeID", "n2"), "DesiredState", "shutdown");
     let seen = restarting(swarm(1, "", &[lost]), &json!({"Condition": "none"}));
-    let reason = "0/1 running: its task was stopped; its `restart_policy` allows no new task";
+    let reason = "0/1 running: its task was stopped; its `restart_policy` allows no new task now";
     assert_eq!(health(&seen), (Condition::Failed, reason.to_owned()));
 }
 
@@ -448,5 +448,14 @@ fn a_task_in_a_full_network_has_failed() {
         seen.networks =
             vec![json!({"Id": "n", "Driver": "overlay", "IPAM": {"Config": [{"Subnet": subnet}]}}).into()];
         assert_eq!(health(&seen).0, expected, "{subnet}");
+    }
+}
+
+#[test]
+fn no_deployment_waits_a_day_for_the_next_try() {
+    let tasks = [task(1, 1, "failed"), with(task(2, 1, "ready"), "DesiredState", "ready")];
+    for (seconds, state) in [(60_u64, "underway"), (86_400, "failed: non-zero exit (3)")] {
+        let seen = restarting(swarm(1, "", &tasks), &json!({"Delay": seconds * 1_000_000_000}));
+        assert_eq!(watched(Sent::Nothing, &[(0, &seen)]), state);
     }
 }

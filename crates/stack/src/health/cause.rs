@@ -128,7 +128,7 @@ impl fmt::Display for Cause {
             }
             Self::Abandoned(failure) => {
                 let end = failure.as_ref().map_or("its task was stopped", |failure| &failure.text);
-                write!(f, "{end}; its `restart_policy` allows no new task")
+                write!(f, "{end}; its `restart_policy` allows no new task now")
             }
             Self::Unplaced { failure, why: Some(why) } => write!(f, "{}; {why}", failure.text),
             Self::UpdateStopped { stop, old, running, failure } => {

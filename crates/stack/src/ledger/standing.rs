@@ -182,7 +182,7 @@ impl Ledger {
             || failed.filter_map(|(own, _)| swarm.service(own)).any(has_recovered)
     }
 
-    /// The services that are not as the last commit says. Empty during a deployment.
+    /// The services that are not as the last commit says, and `hosts` after an undo. Empty during a deployment.
     pub fn differences<'a>(&'a self, swarm: &'a SwarmSnapshot) -> BTreeMap<&'a str, Standing> {
         let compared = self.commit.as_ref().and_then(|commit| commit.compared.as_ref());
         let Some(compared) = compared.filter(|_| self.lease.is_none()) else { return BTreeMap::new() };
@@ -200,6 +200,9 @@ impl Ledger {
             left.flat_map(|stack| of_stack(&swarm.services, stack)).map(|one| (one.name(), Standing::Left));
         let mut all = BTreeMap::new();
         all.extend(recorded.chain(changed).chain(left));
+        if self.undone {
+            all.insert("hosts", Standing::Waiting);
+        }
         all.retain(|_, standing| *standing != Standing::AsCommitted);
         all
     }
