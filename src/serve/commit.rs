@@ -165,11 +165,14 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
         Err(failure) => findings.fail(reconciler, failure),
     }
     let Findings { problems, may_pass, waiting } = findings;
+    // With `hosts`, the parts that wait after a failure are those that this try could not bring.
+    let has_failed_on_hosts = reconciler.installation.settings.policy.hosts && !problems.is_empty();
     let is_ahead = |part: &&String| {
-        ledger.commit.as_ref().is_some_and(|last| {
-            last.ahead.contains(part)
-                || (last.id == id && last.compared.is_some() && !last.waiting.contains(part))
-        })
+        !has_failed_on_hosts
+            && ledger.commit.as_ref().is_some_and(|last| {
+                last.ahead.contains(part)
+                    || (last.id == id && last.compared.is_some() && !last.waiting.contains(part))
+            })
     };
     let ahead =
         Vec::from_iter(waiting.iter().filter(is_ahead).filter(|part| ledger.record(part).is_none()).cloned());

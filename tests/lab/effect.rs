@@ -218,12 +218,19 @@ fn reboot_by_hand() {
     );
     bench.inventory(&NODES[..2], "stacks: {web: {files: [web.yml]}}\n");
     skep(bench, "up").exits(0);
-    // systemd ends the containers while their engine still reports to the swarm.
+    // In a reboot, systemd may end the containers while their engine still reports to the swarm.
     bench.on("n2", "sleep 15; kill $(docker inspect -f '{{.State.Pid}}' $(docker ps -q)); sleep 8; systemctl restart docker");
-    bench.settles_to("n2", "docker ps -q | wc -l", "1");
-    skep(bench, "status").exits(1).never("finished");
-    skep(bench, "up").exits(0);
-    assert_eq!(running(bench, "n2"), "web_always web_once web_slow");
+    let are_started = || {
+        bench.succeeds_on("n2", "test $(docker ps -q | wc -l) = 1");
+        skep(bench, "status").exits(1).never("finished");
+        skep(bench, "up").exits(0);
+        assert_eq!(running(bench, "n2"), "web_always web_once web_slow");
+    };
+    are_started();
+
+    bench.on("n2", "sleep 15; touch /run/old-boot; systemd-run -q --on-active=1 --timer-property=AccuracySec=1s systemctl reboot");
+    bench.succeeds_on("n2", "test ! -e /run/old-boot");
+    are_started();
 }
 
 fn job() {
@@ -259,6 +266,12 @@ fn reboots() {
     assert_eq!([running(bench, "n1"), running(bench, "n2")], ["web_each", "web_app web_each"]);
     assert!(overlay_passes(bench, "n2", "n1"));
     skep(bench, "status").exits(0).never("needs a reboot");
+
+    skep(bench, "node drain n1").exits(0);
+    bench.on("n1", "mv /srv /srv.away");
+    skep(bench, "node activate n1").exits(1).says("web_each: it has a node again, and now has 1/2 running");
+    bench.on("n1", "mv /srv.away /srv");
+    bench.settles_to("n1", "docker ps -q | wc -l", "1");
 }
 
 fn keys_taken_out() {

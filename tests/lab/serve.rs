@@ -29,6 +29,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_stands_by_and_takes_over", standby::standby),
         ("serve_says_deployed_only_if_the_commit_runs", truth::truth),
         ("serve_calls_no_work_of_skep_a_change_by_hand", truth::own_work),
+        ("the_login_of_serve_is_never_left_with_an_account", standby::account),
         ("only_one_manager_acts_after_the_first_has_booted_last", standby::late_boot),
         ("serve_follows_an_import_and_never_adds_a_writer", truth::imports),
         ("serve_updates_only_what_is_new_and_removes_replaced_images", updates::updates),

@@ -149,10 +149,15 @@ fn missing_keys(from: &str, to: &PasswdLine, host: &Host) -> Result<Vec<String>,
     let Some(source) = entry(from, host)? else { return Ok(Vec::new()) };
     let wanted = host.read_text(keys_file(&source.home))?.unwrap_or_default();
     let there = host.read_text(keys_file(&to.home))?.unwrap_or_default();
-    let is_key = |line: &&str| !line.is_empty() && !line.starts_with('#');
+    let is_key = |line: &&str| !line.is_empty() && !line.starts_with('#') && !is_login_of_serve(line);
     let there: Vec<&str> = there.lines().map(str::trim).collect();
     let wanted = wanted.lines().map(str::trim).filter(is_key);
     Ok(wanted.filter(|key| !there.contains(key)).map(str::to_owned).collect())
+}
+
+/// That key belongs to a program, and must end with its line in the file of root.
+fn is_login_of_serve(line: &str) -> bool {
+    line.starts_with("restrict") && (line.ends_with(" skep-serve-login") || line.ends_with(" skep-serve"))
 }
 
 fn look(key: &Desired, host: &Host) -> Result<Observed, Fault> {

@@ -197,7 +197,7 @@ impl<'a> Comparison<'a> {
 
     /// Only a service in the table of the plan is cured, because the gate has made sure that its tasks may be replaced.
     fn cure(&self, promise: &Promise, recovery: Recovery) -> Option<Cure> {
-        if promise.fate == Fate::Untouched || self.cured.contains(promise.service.name()) {
+        if !promise.may_be_restarted() || self.cured.contains(promise.service.name()) {
             return None;
         }
         match recovery {

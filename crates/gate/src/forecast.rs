@@ -34,6 +34,8 @@ pub struct Forecast {
     pub(super) orphans: Vec<Spec>,
     /// Whether the containers that removed services have replaced run again.
     pub(super) revives: bool,
+    /// Whether a node that the user has drained takes tasks again.
+    pub(crate) activates: bool,
 
     /// The images of the new specifications.
     pub(super) new_images: Needs,

@@ -19,7 +19,7 @@ pub(crate) enum Fate {
     Fewer,
     /// None runs until a node or some data are back.
     Waits,
-    /// It waits now, and gets a node.
+    /// It gets a node for one more task.
     Starts,
     /// The plan changes or removes the service itself, and watches that.
     NotCompared,
@@ -70,7 +70,8 @@ impl Expectations {
             return None;
         }
         let tasks: Vec<Task> = running_tasks(service, swarm).into_iter().cloned().collect();
-        if fate == Fate::Starts && swarm.tasks_of(service).any(Task::should_run) {
+        let is_wanted = service.spec().is_global() || swarm.tasks_of(service).any(Task::should_run);
+        if fate == Fate::Starts && is_wanted {
             return Some(Promise { service: service.clone(), fate, tasks, home: None });
         }
         let home = self.home(service, swarm.member_of(tasks.first()?)?);
@@ -96,7 +97,20 @@ impl Promises {
 impl Promise {
     /// How many replicas have to run.
     pub(crate) fn replicas(&self) -> usize {
-        if matches!(self.fate, Fate::Fewer | Fate::Starts) { 1 } else { self.tasks.len() }
+        match self.fate {
+            Fate::Fewer => 1,
+            Fate::Starts => self.tasks.len() + 1,
+            _ => self.tasks.len(),
+        }
+    }
+
+    /// Whether a forced update stops no task that the plan has not named.
+    pub(crate) fn may_be_restarted(&self) -> bool {
+        match self.fate {
+            Fate::Replaced | Fate::Fewer | Fate::Waits => true,
+            Fate::Starts => self.tasks.is_empty(),
+            Fate::Untouched | Fate::NotCompared => false,
+        }
     }
 }
 

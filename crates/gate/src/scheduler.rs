@@ -87,7 +87,8 @@ impl<'a> Scheduler<'a> {
             }
             TaskEffect::Activates(id) => {
                 self.set_availability(&|member| member.id() == id, Availability::Active);
-                self.schedule(Cause::Node(Absence::UntilActivated));
+                self.schedule(Cause::Node(Absence::Turn));
+                self.forecast.activates = true;
             }
             TaskEffect::Resumes(ids) => {
                 self.set_availability(&|member| ids.iter().any(|id| id == member.id()), Availability::Active);

@@ -47,7 +47,7 @@ pub struct ServiceHealth {
     pub running: usize,
     /// How many should.
     pub wanted: usize,
-    /// Why it is not well. Empty if it is.
+    /// Why it is not well. Empty if it is, unless only some of its replicas have finished.
     pub reason: String,
 }
 
@@ -66,6 +66,7 @@ impl ServiceHealth {
     pub fn summary(&self) -> String {
         match self.condition {
             Condition::Finished => format!("finished, {}", count(self.wanted, "task")),
+            Condition::Running if !self.reason.is_empty() => self.reason.clone(),
             Condition::Running => format!("{}/{} running", self.running, self.wanted),
             _ => format!("{}/{} running: {}", self.running, self.wanted, self.reason),
         }
@@ -221,6 +222,8 @@ impl Replicas<'_> {
         let is_young = |(state, task): &(Replica, &Task)| {
             *state == Replica::Runs && self.age(task).is_some_and(|age| age < MONITOR)
         };
+        let finished = states.iter().filter(|(state, _)| *state == Replica::Finished).count();
+        let running = states.len() - finished;
         let cause = match states.first() {
             Some((Replica::Unplaced, task)) => self.why_unplaced(task),
             Some((Replica::GivenUp, task))
@@ -237,6 +240,7 @@ impl Replicas<'_> {
             Some((Replica::Finished, _)) if self.wanted > 0 => Cause::Finished,
             Some(_) if self.service.spec().is_job() => Cause::Starts(Progress::Job),
             _ if states.iter().any(is_young) => Cause::Starts(Progress::YoungTasks),
+            _ if running < self.wanted => Cause::PartlyFinished { running, finished },
             _ => Cause::Runs,
         };
         let update_goes_on = self.is_updating() && self.stop().is_none();

@@ -97,6 +97,22 @@ pub(super) fn late_boot() {
     settles_to("stands by for n1");
 }
 
+pub(super) fn account() {
+    let house = House { bench: Bench::with_registry("serve-account", 1, None) };
+    let nodes = [("n1", "manager, first_login: {account: admin}")];
+    let keys = "/home/admin/.ssh/authorized_keys";
+    house.bench.inventory(&nodes, "serve: {on: n1, page: true}\n");
+    house.skep("up --yes").exits(0);
+    house.skep("plan --exit-code").exits(0);
+    let own = house.bench.on("n1", &format!("cat {keys}"));
+
+    // As an earlier skep did.
+    house.bench.on("n1", &format!("grep skep-serve-login /root/.ssh/authorized_keys >>{keys}"));
+    house.bench.inventory(&nodes, "");
+    house.skep("up --yes").exits(0);
+    assert_eq!(house.bench.on("n1", &format!("cat {keys}")), own);
+}
+
 /// Asks n3 with the key that n1 has.
 fn the_login_only_reads(house: &House) {
     let ssh = format!(

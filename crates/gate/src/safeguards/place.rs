@@ -37,8 +37,11 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             downtime: downtime.to_string(),
         });
     }
-    for one in forecast.disruptions.iter().filter(|one| ends_its_wait(one)) {
-        verdict.expected.fates.insert(one.service.clone(), Fate::Starts);
+    // The table of the drain has promised these tasks for `skep node activate`.
+    if forecast.activates {
+        for spec in input.swarm.specs().filter(|spec| gets_a_task(spec, input, forecast)) {
+            verdict.expected.fates.entry(spec.name().to_owned()).or_insert(Fate::Starts);
+        }
     }
     verdict.table.sort_by(|one, other| one.service.cmp(&other.service));
     // No task finds a place in a network that the next engines cannot allocate.
@@ -47,9 +50,11 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     }
 }
 
-/// The table of a drain has promised that a service runs again after `skep node activate`.
-fn ends_its_wait(one: &Disruption) -> bool {
-    one.cause == Cause::Node(Absence::UntilActivated) && one.runs_on.is_empty() && !one.starts_on.is_empty()
+fn gets_a_task(spec: &Spec, input: &GateInput<'_>, forecast: &Forecast) -> bool {
+    if spec.is_global() {
+        return places(spec, &forecast.members).len() > places(spec, &input.swarm.members).len();
+    }
+    forecast.disruptions.iter().any(|one| one.service == spec.name() && !one.starts_on.is_empty())
 }
 
 fn promise(one: &Disruption, downtime: &Downtime) -> Fate {

@@ -459,3 +459,10 @@ fn no_deployment_waits_a_day_for_the_next_try() {
         assert_eq!(watched(Sent::Nothing, &[(0, &seen)]), state);
     }
 }
+
+#[test]
+fn a_replica_that_has_finished_is_not_called_running() {
+    let seen = swarm(2, "", &[task(1, 1, "running"), task(2, 2, "complete")]);
+    let seen = restarting(seen, &json!({"Condition": "on-failure"}));
+    assert_eq!(health(&seen), (Condition::Running, "1 running, 1 finished".to_owned()));
+}

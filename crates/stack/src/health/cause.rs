@@ -12,6 +12,11 @@ use crate::tasks;
 pub(crate) enum Cause {
     Finished,
     Runs,
+    /// Some replicas run, and the others have done their work.
+    PartlyFinished {
+        running: usize,
+        finished: usize,
+    },
     Starts(Progress),
     /// A task has failed, but not often enough to count as a crash.
     Restarts(TaskFailure),
@@ -97,7 +102,7 @@ impl Cause {
     pub(super) fn condition(&self) -> Condition {
         match self {
             Self::Finished => Condition::Finished,
-            Self::Runs => Condition::Running,
+            Self::Runs | Self::PartlyFinished { .. } => Condition::Running,
             Self::Starts(_) | Self::Restarts(_) => Condition::Starting,
             Self::UpdateStopped { .. } => Condition::Stopped,
             Self::Fails(_)
@@ -122,6 +127,7 @@ impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Finished | Self::Runs => Ok(()),
+            Self::PartlyFinished { running, finished } => write!(f, "{running} running, {finished} finished"),
             Self::Starts(progress) => write!(f, "{progress}"),
             Self::Restarts(failure) | Self::Fails(failure) | Self::Unplaced { failure, why: None } => {
                 f.write_str(&failure.text)

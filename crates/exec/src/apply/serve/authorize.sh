@@ -17,6 +17,14 @@ cp -p "$file" "$file.skep"
 } >"$file.skep"
 sync "$file.skep"
 mv "$file.skep" "$file"
+# An earlier skep has copied such lines to the account of `first_login`. Its files are changed with its own rights.
+copied='^restrict[ ,].* skep-serve-login$'
+for home in /home/*; do
+    keys=$home/.ssh/authorized_keys
+    if [ -f "$keys" ] && [ ! "$keys" -ef "$file" ] && grep -aqs "$copied" "$keys"; then
+        setpriv $(stat -Lc '--reuid=%u --regid=%g' "$home") --clear-groups sed -i "/$copied/d" "$keys"
+    fi
+done
 if [ -z "$line" ]; then
     rm -f "$agent" "$agent".sent* "$note"
     rmdir "${note%/*}" "${agent%/*}" 2>/dev/null || true
