@@ -129,8 +129,7 @@ pub(crate) async fn steps(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool
     flow.differences.extend(differences);
     let went_well = !apply::any_failed(&accounts);
     apply::add(&mut flow.accounts, accounts);
-    let stale = Box::pin(placed::stale_after(flow, plan)).await;
-    flow.stale_tasks.extend(stale);
+    Box::pin(placed::note_stale(flow, plan)).await;
     Box::pin(ages::print_restored(flow.connections(), plan)).await;
     went_well
 }

@@ -2,11 +2,10 @@
 //!
 //! A deployment does that too, but it knows only the files of this computer, and not every run has one.
 
-use std::collections::BTreeSet;
-
 use skep_agent::resource::{Change, tree};
-use skep_docker::Service;
+use skep_docker::{Service, SwarmSnapshot};
 use skep_event::Command;
+use skep_exec::apply::stack::Manager;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_gate::{Origin, StackChange};
 use skep_inventory::model::NodeName;
@@ -19,16 +18,29 @@ use crate::run::stack::START_LIMIT;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, gate, joined, manager};
 
-/// The IDs of the tasks whose files a plan has just changed. Sends no request if it has changed none.
-pub(super) async fn stale_after(flow: &Workflow<'_>, plan: &Plan) -> BTreeSet<String> {
+/// Notes the tasks whose files a plan has just changed. Sends no request if it has changed none.
+pub(super) async fn note_stale(flow: &mut Workflow<'_>, plan: &Plan) {
     let changes = changes(flow, plan);
     // `skep serve` deploys the stacks of the same commit next, and must leave paused services alone.
     if changes.is_empty() || flow.run.common.caller != Caller::User {
-        return BTreeSet::new();
+        return;
     }
-    let Some(manager) = manager::of(&flow.run, &flow.fleet) else { return BTreeSet::new() };
-    let swarm = manager.task_snapshot().await.unwrap_or_default();
-    changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)).collect()
+    let Some((_, swarm)) = read_swarm(flow).await else { return };
+    flow.stale_tasks.extend(changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)));
+}
+
+/// None if the run has no swarm, or cannot read it. The second is a difference.
+async fn read_swarm(flow: &mut Workflow<'_>) -> Option<(Manager, SwarmSnapshot)> {
+    let manager = manager::of(&flow.run, &flow.fleet)?;
+    match manager.snapshot().await {
+        Ok(swarm) => Some((manager, swarm)),
+        Err(error) => {
+            let message = format!("skep cannot check that tasks have the changed files: {error}");
+            let help = "`skep stack restart SERVICE` gives them to a service that binds them";
+            flow.differences.push(Finding::new(&[], message, help).into());
+            None
+        }
+    }
 }
 
 /// A node that joins has its files before its first task.
@@ -52,8 +64,7 @@ pub(super) async fn restart_stale(flow: &mut Workflow<'_>) {
     if stale.is_empty() {
         return;
     }
-    let Some(manager) = manager::of(&flow.run, &flow.fleet) else { return };
-    let swarm = manager.snapshot().await.unwrap_or_default();
+    let Some((manager, swarm)) = read_swarm(flow).await else { return };
     let is_stale = |service: &&Service| {
         swarm.tasks_of(service).any(|task| task.should_run() && stale.contains(task.id()))
     };

@@ -268,9 +268,9 @@ fn reboots() {
     skep(bench, "status").exits(0).never("needs a reboot");
 
     skep(bench, "node drain n1").exits(0);
-    bench.on("n1", "mv /srv /srv.away");
+    bench.on("n1", "touch /srv/poison");
     skep(bench, "node activate n1").exits(1).says("web_each: it has a node again, and now has 1/2 running");
-    bench.on("n1", "mv /srv.away /srv");
+    bench.on("n1", "rm /srv/poison");
     bench.settles_to("n1", "docker ps -q | wc -l", "1");
 }
 

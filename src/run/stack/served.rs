@@ -88,7 +88,7 @@ pub(crate) async fn refuse_old_checkout(flow: &mut Workflow<'_>) {
 /// Lets `skep serve` know that an undo has changed the hosts, or that a whole `skep up` has followed.
 pub(crate) async fn note_hosts(connections: Connections<'_>) {
     let Connections { run, fleet, .. } = connections;
-    if !fleet.hosts.values().any(serve::is_on) {
+    if run.inventory.serve.is_none() {
         return;
     }
     let Some(manager) = manager::of(run, fleet) else { return };
