@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::support::{Bench, lasting};
 use view::View;
 
-/// `docs/contributing.md` says when each holds.
+/// `docs/contributing/README.md` says when each holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rule {
     Data,

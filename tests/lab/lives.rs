@@ -1,6 +1,6 @@
 //! Random lives of a home: commands, edits and faults in any order, with the rules of the checker after each step.
 //!
-//! `docs/contributing.md` says how to run more of them, how to repeat and shrink one, and how to add a kind of step.
+//! `docs/contributing/README.md` says how to run more of them, how to repeat and shrink one, and how to add a kind of step.
 
 mod advice;
 mod calm;

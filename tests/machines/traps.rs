@@ -1,4 +1,4 @@
-//! Traps 33 to 47 of docs/traps.md: each is in force on a real kernel, and skep tells it.
+//! Traps 33 to 47 of docs/contributing/traps.md: each is in force on a real kernel, and skep tells it.
 
 use super::support::Bench;
 

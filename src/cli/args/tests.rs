@@ -53,7 +53,8 @@ fn commands(page: &str) -> Vec<&str> {
 #[test]
 fn each_command_in_the_manual_is_one() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let folders = ["docs", "docs/reference"].map(|folder| fs::read_dir(root.join(folder)).unwrap());
+    let folders = ["docs", "docs/contributing", "docs/reference"];
+    let folders = folders.map(|folder| fs::read_dir(root.join(folder)).unwrap());
     let docs = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
     let pages =
         docs.filter(|path| path.extension().is_some_and(|end| end == "md")).chain([root.join("README.md")]);

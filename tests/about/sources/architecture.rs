@@ -1,4 +1,4 @@
-//! What Cargo cannot hold of the architecture in docs/contributing.md.
+//! What Cargo cannot hold of the architecture in docs/contributing/README.md.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
 use crate::files::{code, crates, root};
 
-const PAGE: &str = include_str!("../../../docs/contributing.md");
+const PAGE: &str = include_str!("../../../docs/contributing/README.md");
 
 /// The modules of the page's table, from the top down.
 fn modules() -> Vec<&'static str> {
@@ -62,8 +62,8 @@ fn inside_a_crate_each_module_uses_only_those_below_it() {
     for (file, code) in code() {
         let (src, module) = place(&file);
         if WITH_FLOORS.contains(&src) && !["lib", "main", "fuzzing", "adapters"].contains(&module) {
-            let own =
-                floor(module).unwrap_or_else(|| panic!("{file}: docs/contributing.md lacks this module"));
+            let own = floor(module)
+                .unwrap_or_else(|| panic!("{file}: docs/contributing/README.md lacks this module"));
             let higher =
                 used(&code).into_iter().filter(|other| floor(other).is_some_and(|other| other < own));
             upwards.extend(higher.map(|other| format!("{file} uses {other}")));

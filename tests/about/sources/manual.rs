@@ -17,7 +17,8 @@ fn each_message_of_the_troubleshooting_page_is_in_the_sources() {
 
 #[test]
 fn each_link_leads_to_a_file_and_its_heading() {
-    let folders = ["docs", "docs/reference"].map(|folder| fs::read_dir(root().join(folder)).unwrap());
+    let folders = ["docs", "docs/contributing", "docs/reference"];
+    let folders = folders.map(|folder| fs::read_dir(root().join(folder)).unwrap());
     let pages = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
     let pages = pages
         .filter(|path| path.extension().is_some_and(|end| end == "md"))
@@ -91,7 +92,8 @@ fn the_manual_uses_the_words_of_the_field() {
         "may pass",
         "to strangers",
     ];
-    let folders = ["docs", "docs/reference"].map(|folder| fs::read_dir(root().join(folder)).unwrap());
+    let folders = ["docs", "docs/contributing", "docs/reference"];
+    let folders = folders.map(|folder| fs::read_dir(root().join(folder)).unwrap());
     for page in folders.into_iter().flatten().map(|entry| entry.unwrap().path()) {
         let text = fs::read_to_string(&page).unwrap_or_default().replace('\n', " ").replace("a lookup", "");
         assert_eq!(PRIVATE.into_iter().find(|words| text.contains(words)), None, "{}", page.display());

@@ -1,4 +1,4 @@
-//! Reads all texts in the sources. Advice that takes something away must be in the table of `docs/remedies.md`, which
+//! Reads all texts in the sources. Advice that takes something away must be in the table of `docs/contributing/remedies.md`, which
 //! says when skep prints it and why it does no harm then. All advice is written to `target/tmp/remedies.md`.
 
 use std::collections::BTreeSet;
@@ -121,10 +121,10 @@ fn all_advice_that_takes_something_away_has_been_reviewed() {
     let risky: BTreeSet<_> = risky.collect();
     // Docker's own commands also remove the images that a task or a rollback needs.
     assert_eq!(risky.iter().find(|(command, _)| command.ends_with("prune")), None);
-    let page = fs::read_to_string(root().join("docs/remedies.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/contributing/remedies.md")).unwrap();
     let reviewed = page.lines().filter_map(|row| {
         let command = row.strip_prefix("| `")?.split('`').next()?;
-        Some((command.to_owned(), row.split_once("](../")?.1.split(')').next()?))
+        Some((command.to_owned(), row.split_once("](../../")?.1.split(')').next()?))
     });
     let reviewed: BTreeSet<_> = reviewed.collect();
     assert_eq!(Vec::from_iter(risky.symmetric_difference(&reviewed)), Vec::<&(String, &str)>::new());

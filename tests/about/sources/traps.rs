@@ -1,4 +1,4 @@
-//! `docs/traps.md` has one row a trap, `tests/traps.txt` names the tests of each, and every test and file named exists.
+//! `docs/contributing/traps.md` has one row a trap, `tests/traps.txt` names the tests of each, and every test and file named exists.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use crate::files::{crates, root, sources};
 
-const PAGE: &str = include_str!("../../../docs/traps.md");
+const PAGE: &str = include_str!("../../../docs/contributing/traps.md");
 const PROOFS: &str = include_str!("../../traps.txt");
 
 /// How many traps there are.
@@ -97,7 +97,7 @@ fn each_trap_has_a_row_and_a_line() {
     let all: Vec<_> = (1..=TRAPS).collect();
     let mut rows: Vec<_> = PAGE.lines().filter_map(row).collect();
     rows.sort_unstable();
-    assert_eq!(rows, all, "docs/traps.md");
+    assert_eq!(rows, all, "docs/contributing/traps.md");
     assert_eq!(proofs().iter().map(|proof| proof.number).collect::<Vec<_>>(), all, "tests/traps.txt");
 }
 
