@@ -20,7 +20,7 @@ pub(crate) const INTERRUPTED: u8 = 130;
 /// Each code with what it means, for `skep help exit-codes`.
 pub(crate) const ALL: &[(u8, &str)] = &[
     (OK, "done, or nothing to do"),
-    (FAILED, "failed: the last lines say what, and what to run"),
+    (FAILED, "failed, or the plan of a stack was refused: the last lines say why, and what to run"),
     (USAGE, "the command line or the inventory is wrong; skep connected to no host"),
     (
         PENDING,
