@@ -10,6 +10,7 @@ pub(crate) mod bundle;
 pub(crate) mod candidates;
 mod concurrent_runs;
 pub(crate) mod connections;
+mod cut_off;
 pub(crate) mod end;
 pub(crate) mod execute;
 pub(crate) mod exit;

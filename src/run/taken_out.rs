@@ -18,19 +18,13 @@ pub(crate) async fn warnings(connections: Connections<'_>) -> Vec<Finding> {
     }
     let view = connections.view();
     let Some(roster) = &view.membership().ours else { return Vec::new() };
-    let mut warnings = Vec::new();
-    for (effect, nodes) in Revisions::of(&roster.cluster).lasting().taken_out(run.inventory) {
-        if let Lasting::Stack(stack) = &effect
-            && is_removed(connections, stack).await
-        {
-            continue;
-        }
-        warnings.push(effect.warning(&nodes));
+    let mut effects = Vec::from_iter(Revisions::of(&roster.cluster).lasting().taken_out(run.inventory));
+    if effects.iter().any(|(effect, _)| matches!(effect, Lasting::Stack(_)))
+        && let Some(manager) = manager::of(run, connections.fleet)
+        && let Ok(swarm) = manager.task_snapshot().await
+    {
+        let is_removed = |stack: &str| of_stack(&swarm.services, stack).next().is_none();
+        effects.retain(|(effect, _)| !matches!(effect, Lasting::Stack(stack) if is_removed(stack)));
     }
-    warnings
-}
-
-async fn is_removed(connections: Connections<'_>, stack: &str) -> bool {
-    let Some(manager) = manager::of(connections.run, connections.fleet) else { return false };
-    manager.task_snapshot().await.is_ok_and(|swarm| of_stack(&swarm.services, stack).next().is_none())
+    effects.iter().map(|(effect, nodes)| effect.warning(nodes)).collect()
 }

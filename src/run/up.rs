@@ -27,8 +27,8 @@ use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, backup, exit, first_login, floating, fresh_boards, image, joined, managers, placed, plugins,
-    restoring, ssh_key, taken_out, volume,
+    Run, ask, backup, cut_off, exit, first_login, floating, fresh_boards, image, joined, managers, placed,
+    plugins, restoring, ssh_key, taken_out, volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -61,6 +61,7 @@ pub(crate) async fn bring_up(
         let agreed = may_format(flow.connections());
         flow.run.choices.format.extend(agreed);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
+            Box::pin(cut_off::cure(&mut flow)).await;
             // The swarm gives tasks to a new member, also if another node has failed.
             let lacks_images =
                 !Box::pin(image::ensure::supply_newcomers(flow.connections())).await.is_empty();
@@ -76,6 +77,9 @@ pub(crate) async fn bring_up(
             }
             Box::pin(placed::restart_stale(&mut flow)).await;
             run_last_hooks(&mut flow, last_hooks).await;
+        } else {
+            // An earlier plan may have changed files.
+            Box::pin(placed::restart_stale(&mut flow)).await;
         }
     }
     if !flow.run.choices.hosts_only {
@@ -202,7 +206,8 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     if !is_whole {
         return;
     }
-    if flow.run.choices.limit.is_none() {
+    // If no host has changed, the deployment of the stacks notes this without a request of its own.
+    if flow.run.choices.limit.is_none() && !flow.accounts.is_empty() {
         stack::served::note_hosts(flow.connections()).await;
     }
     // A stack that fails must not keep its fix from arriving.

@@ -4,6 +4,7 @@ use std::fs;
 
 use super::advice::follow;
 use super::deploys::{IDLE, deploy, service, swarm as with_shell};
+use super::effect::overlay_passes;
 use super::harmless::{ONE_MANAGER, swarm};
 use super::support::{Bench, Test};
 
@@ -38,6 +39,7 @@ fn forced() {
     bench.inventory(&roles(&left, &left), "");
     bench.skep(&["up", "--yes"]).exits(0);
     assert_eq!(bench.members("n3"), ["n3 Ready Leader", "n4 Ready Reachable", "n5 Ready Reachable"]);
+    assert!(overlay_passes(&bench, "n4", "n3") && overlay_passes(&bench, "n5", "n3"));
     bench.settles_to("n3", replicas, "10/10");
 
     // A drain does not wait for a node that is off either.

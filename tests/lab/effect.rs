@@ -20,6 +20,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_job_is_rolled_back_and_deployed_again", job),
         ("nodes_reboot_in_turn_and_are_back_with_their_tasks", reboots),
         ("a_node_that_sends_from_another_address_fails_its_join", networks::second_address),
+        ("a_reboot_is_not_done_while_the_overlay_stays_blocked", networks::blocked_before),
         ("keys_that_are_taken_out_end_what_skep_has_made", keys_taken_out),
         ("faults_of_apt_and_dpkg_and_a_missing_mkfs_are_cured", hosts),
         ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),

@@ -65,15 +65,27 @@ pub struct Difference {
     pub finding: Finding,
     /// The service, if a later change of it may end the difference.
     service: Option<Service>,
+    /// The node that the overlay networks have lost, if a restart of its engine may end the difference.
+    cut_off: Option<NodeName>,
 }
 
 impl From<Finding> for Difference {
     fn from(finding: Finding) -> Self {
-        Self { finding, service: None }
+        Self { finding, service: None, cut_off: None }
     }
 }
 
 impl Difference {
+    /// Packets of overlay networks do not pass.
+    pub fn of_overlay(finding: Finding, cut_off: Option<NodeName>) -> Self {
+        Self { cut_off, ..finding.into() }
+    }
+
+    /// The node whose engine may need a restart.
+    pub fn cut_off(&self) -> Option<&NodeName> {
+        self.cut_off.as_ref()
+    }
+
     /// Whether a later part of the run has removed the service, or has changed it so that it runs.
     pub fn has_ended(&self, swarm: &SwarmSnapshot) -> bool {
         let Some(then) = &self.service else { return false };
@@ -183,7 +195,7 @@ impl<'a> Comparison<'a> {
             return Standing::Open;
         }
         let finding = is_down(promise, service, swarm, recovery);
-        Standing::Broken(Box::new(Difference { finding, service: Some(service.clone()) }))
+        Standing::Broken(Box::new(Difference { service: Some(service.clone()), ..finding.into() }))
     }
 
     fn may_be_down(&self, promise: &Promise, recovery: Recovery) -> bool {

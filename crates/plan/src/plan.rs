@@ -7,6 +7,7 @@ pub mod backup;
 pub mod bound;
 mod causes;
 mod clones;
+mod cut_off;
 pub mod desire;
 mod draft;
 mod engine;
@@ -56,9 +57,9 @@ use crate::cluster::{Finding, Severity};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::volumes::VolumeAction;
 
-pub use clones::originals::restart_originals;
 pub use clones::{CopiedMembership, Repair, repairs};
 pub use clones::{KEYS, NEW_MACHINE_ID};
+pub use cut_off::{restart_cut_off, restart_originals};
 pub use engine::present::{is_engine_held, present_engine_source};
 pub use engine::{obstacles, package_problem};
 pub use first_login::{FirstLogin, first_logins, passwords_owed};

@@ -9,6 +9,7 @@ use skep_exec::apply::stack::{Manager, Resolve};
 use skep_inventory::Inventory;
 use skep_plan::cluster::Choices;
 use skep_stack::convert::Stack;
+use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
 use skep_stack::plan::Options;
 use skep_stack::slow_stop::risky_grace;
@@ -57,8 +58,12 @@ impl Stacks {
         let untracked: Option<Vec<_>> =
             self.0.iter().map(|read| served::untracked(&flow.run, read)).collect();
         if let Some(untracked) = untracked.map(|all| BTreeSet::from_iter(all.into_iter().flatten())) {
+            let note = |ledger: &mut Ledger| {
+                ledger.untracked.clone_from(&untracked);
+                ledger.undone = false;
+            };
             // If the swarm does not take this, it takes no stack either.
-            let _ = ledger::change(manager.api(), |ledger| ledger.untracked.clone_from(&untracked)).await;
+            let _ = ledger::change(manager.api(), note).await;
         }
         let mut failed = Vec::new();
         for (read, named) in self.0.iter().zip(&flow.run.inventory.stacks) {

@@ -49,3 +49,14 @@ pub(super) fn other_family() {
     skep(bench, "up").exits(0).prints("n1 changes between IPv4 and IPv6").prints("skep stack restart");
     skep(bench, "plan --exit-code").exits(0).never("between IPv4 and IPv6");
 }
+
+pub(super) fn blocked_before() {
+    let bench = &Bench::with_engine("effect-blocked", 2);
+    bench.inventory(&NODES[..2], "");
+    skep(bench, "up").exits(0);
+    let rule = "INPUT -p udp --dport 4789 -j DROP";
+    bench.on("n1", &format!("iptables -I {rule}"));
+    skep(bench, "node reboot n2").exits(1).says("packets of overlay networks do not pass");
+    bench.on("n1", &format!("iptables -D {rule}"));
+    assert_eq!(lasting(60, || (!overlay_passes(bench, "n1", "n2")).then_some(())), None);
+}

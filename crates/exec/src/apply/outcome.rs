@@ -9,6 +9,7 @@ use skep_base::words::list;
 use skep_gate::{Comparison, Difference, Expectations, Moment, Promises};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::overlay::{self, Path};
+use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::task_effect::{Absence, TaskEffect};
 use skep_plan::plan::{Action, Step};
 
@@ -26,7 +27,7 @@ pub(super) struct Baseline {
     /// The nodes whose packets have to be tried, because they have joined or restarted since the last comparison.
     untried: Mutex<BTreeSet<NodeName>>,
     /// The paths on which no packets passed before the plan.
-    blocked_before: OnceLock<BTreeSet<Path>>,
+    blocked_before: Mutex<BTreeSet<Path>>,
 }
 
 impl Baseline {
@@ -39,9 +40,19 @@ impl Baseline {
         if restarts_engine(action) {
             locked(&self.restarted).insert(node.clone());
         }
-        if restarts_engine(action) || action.of_swarm().is_some_and(|action| action.makes_a_member()) {
+        // New managers follow `docker swarm init --force-new-cluster`, which cuts its node off.
+        let is_new = |action: &SwarmAction| action.makes_a_member() || action.adds_manager();
+        if restarts_engine(action) || action.of_swarm().is_some_and(is_new) {
             locked(&self.untried).insert(node.clone());
         }
+    }
+
+    /// After the last restart, the paths that were blocked before must work too.
+    fn expect_all_paths(&self) {
+        let blocked = std::mem::take(&mut *locked(&self.blocked_before));
+        let ends: BTreeSet<_> = blocked.iter().flat_map(Path::ends).cloned().collect();
+        let restarted = &ends & &locked(&self.restarted);
+        locked(&self.untried).extend(restarted);
     }
 }
 
@@ -57,7 +68,8 @@ impl Executor<'_> {
         if !nodes.is_empty() && self.baseline.promises.get().is_some() {
             let members = self.sessions.keys().cloned().collect();
             let senders = self.in_the_swarm(nodes).await;
-            let _ = self.baseline.blocked_before.set(self.try_paths(&senders, &members).await.blocked);
+            let tried = self.try_paths(&senders, &members).await;
+            *locked(&self.baseline.blocked_before) = tried.blocked;
         }
     }
 
@@ -89,6 +101,7 @@ impl Executor<'_> {
             return Vec::new();
         }
         let Some((_, last)) = self.plan.steps().last() else { return Vec::new() };
+        self.baseline.expect_all_paths();
         let differences = Box::pin(self.compare(&last.node, Moment::AllAreBack)).await;
         if differences.is_empty() && self.stop.is_asked() {
             return vec![unknown("the run was stopped")];
@@ -121,20 +134,34 @@ impl Executor<'_> {
         if changed.is_empty() || self.sessions.len() < 2 || !self.swarm.is_known().await {
             return None;
         }
-        let members = self.stack_manager(node, false).await.ok()?.api().members().await.ok()?;
-        let up = members.iter().filter(|member| !member.is_down());
-        let up: BTreeSet<NodeName> = up.filter_map(|member| Some(member.inventory_name()?.into())).collect();
-        let senders = self.in_the_swarm(&changed & &up).await;
+        let changed = self.in_the_swarm(changed).await;
+        if changed.is_empty() {
+            return None;
+        }
+        let up = match Box::pin(self.members_that_are_up(node)).await {
+            Ok(up) => up,
+            // Without a leader before the plan, a later plan may bring one.
+            Err(_) if self.baseline.promises.get().is_none() => return None,
+            Err(fault) => return Some(overlay::untried(&fault.cause).into()),
+        };
+        let senders = &changed & &up;
         if senders.is_empty() {
             return None;
         }
-        let known = self.baseline.blocked_before.get().cloned().unwrap_or_default();
+        let known = locked(&self.baseline.blocked_before).clone();
         let has_restarted = !locked(&self.baseline.restarted).is_disjoint(&senders);
         if has_restarted {
             self.reporter(node)(Progress::text("waiting until overlay networks carry packets again"));
         }
         let limit = if has_restarted { AFTER_A_RESTART } else { AFTER_A_JOIN };
         let blocked = self.await_paths(&senders, &up, &known, limit).await;
-        overlay::blocked(&blocked).map(Difference::from)
+        Some(Difference::of_overlay(overlay::blocked(&blocked)?, overlay::cut_off(&blocked, &senders)))
+    }
+
+    async fn members_that_are_up(&self, node: &NodeName) -> Result<BTreeSet<NodeName>, Fault> {
+        let read = async |again| Ok(self.stack_manager(node, again).await?.api().members().await?);
+        let members = self.through(node, read).await?;
+        let up = members.iter().filter(|member| !member.is_down());
+        Ok(up.filter_map(|member| Some(member.inventory_name()?.into())).collect())
     }
 }

@@ -143,3 +143,18 @@ fn a_node_gets_two_reports_to_name_a_plugin_that_has_restarted() {
     let pending = task(2, "n3", "running pending missing plugin on 1 node");
     assert_eq!(moved(&json!({}), &[pending]), "45: now has 0/1 running: missing plugin on 1 node");
 }
+
+#[test]
+fn a_task_that_its_engine_has_killed_needs_a_successor() {
+    let killed = task(1, "n2", "shutdown failed non-zero exit (137)");
+    let replaced = [killed.clone(), task(2, "n2", "running running")];
+    assert_eq!(story(Fate::Replaced, &json!({}), &["n2"], &replaced), "1: kept");
+    let never = json!({"RestartPolicy": {"Condition": "none"}});
+    assert!(story(Fate::Replaced, &never, &["n2"], &[killed]).starts_with("1: ForcedUpdate"));
+}
+
+#[test]
+fn a_successor_that_waits_in_the_wrapper_does_not_count() {
+    let story = moved(&json!({}), &[task(2, "n3", "running starting")]);
+    assert!(story.starts_with("600: now has 0/1 running"), "{story}");
+}

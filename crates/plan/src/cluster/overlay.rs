@@ -32,11 +32,30 @@ pub fn peers(node: &NodeName, all: &BTreeSet<NodeName>) -> Vec<NodeName> {
     later.chain(all.range(..node)).take(PEERS).cloned().collect()
 }
 
+/// The nodes at which all these paths end.
+fn common_ends(paths: &BTreeSet<Path>) -> Vec<&NodeName> {
+    let ends = paths.first().into_iter().flat_map(Path::ends);
+    ends.filter(|node| paths.iter().all(|path| path.ends().contains(node))).collect()
+}
+
+/// The one node at which all blocked paths end, and which the plan has not `changed`. A restart of its engine may help.
+pub fn cut_off(blocked: &BTreeSet<Path>, changed: &BTreeSet<NodeName>) -> Option<NodeName> {
+    match common_ends(blocked)[..] {
+        [only] if !changed.contains(only) => Some(only.clone()),
+        _ => None,
+    }
+}
+
+/// The error if no path could be tried.
+pub fn untried(cause: &str) -> Finding {
+    let message = format!("skep cannot check that packets of overlay networks pass: {cause}");
+    Finding::new(&[], message, "run `skep status`, and then `skep audit`")
+}
+
 /// The error about paths on which no packets pass. None if there are none.
 pub fn blocked(paths: &BTreeSet<Path>) -> Option<Finding> {
     let nodes: BTreeSet<_> = paths.iter().flat_map(|Path(ends)| ends.clone()).collect();
-    let is_in_all = |node: &&NodeName| paths.iter().all(|Path(ends)| ends.contains(node));
-    let in_all: Vec<_> = nodes.iter().filter(is_in_all).collect();
+    let in_all = common_ends(paths);
     let between = match in_all.last().copied() {
         Some(common) => {
             let others: Vec<_> = nodes.iter().filter(|node| *node != common).collect();
@@ -89,5 +108,14 @@ mod tests {
         assert!(
             blocked(&[from_n2("n1"), from_n2("n3")].into()).unwrap().help().contains("`skep node reboot n2`")
         );
+    }
+
+    #[test]
+    fn only_a_node_that_the_plan_has_left_alone_is_cut_off() {
+        let blocked = ["n1", "n3"].map(|node| Path::between(&"n2".into(), &node.into())).into();
+        assert_eq!(cut_off(&blocked, &["n1".into()].into()), Some("n2".into()));
+        assert_eq!(cut_off(&blocked, &["n2".into()].into()), None);
+        let one_path = [Path::between(&"n1".into(), &"n2".into())].into();
+        assert_eq!(cut_off(&one_path, &["n1".into()].into()), None);
     }
 }

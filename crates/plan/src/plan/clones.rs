@@ -3,7 +3,6 @@
 //!
 //! The repairs are a plan of their own, which runs first, because all other steps depend on the identity of each host.
 
-pub(super) mod originals;
 #[cfg(test)]
 mod tests;
 
