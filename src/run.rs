@@ -11,10 +11,12 @@ pub(crate) mod candidates;
 mod concurrent_runs;
 pub(crate) mod connections;
 mod cut_off;
+mod dialogue;
 pub(crate) mod end;
 pub(crate) mod execute;
 pub(crate) mod exit;
 pub(crate) mod failure;
+mod file_warnings;
 mod first_login;
 mod fleet;
 pub(crate) mod floating;
@@ -23,6 +25,7 @@ pub(crate) mod gate;
 mod hidden_input;
 mod history;
 pub(crate) mod image;
+mod incomplete;
 pub(crate) mod inputs;
 pub(crate) mod inventory_change;
 mod joined;
@@ -33,6 +36,8 @@ pub(crate) mod members;
 pub(crate) mod options;
 mod outcome;
 mod outdated;
+pub(crate) mod outlook;
+mod own_texts;
 mod placed;
 pub(crate) mod plugins;
 pub(crate) mod power;
@@ -77,7 +82,8 @@ use skep_plan::cluster::{Choices, ClusterView, Host};
 use skep_plan::plan::undo::PastRun;
 use skep_ssh::Identities;
 use skep_stack::plan::StackPlan;
-use skep_view::report;
+use skep_view::report::{self, Cue};
+use tokio::task::JoinSet;
 
 pub(crate) use fleet::{Fleet, Unobserved};
 
@@ -113,6 +119,8 @@ pub(crate) struct Run<'a> {
     id: String,
     /// The owner that its run locks name.
     owner: LockOwner,
+    /// Tells the reporter the time while the run exists.
+    _clock: JoinSet<()>,
 }
 
 impl<'a> Run<'a> {
@@ -202,11 +210,19 @@ impl<'a> Run<'a> {
             // Only helps to find the cause of a later problem, so a run does not depend on it.
             let _ = log::write_to(&journal.path().with_extension(LOG));
         }
-        let reporter = SharedReporter::new(report::reporter(&printer));
+        let dialogue = common.dialogue.clone();
+        let reporter = match &dialogue {
+            Some(dialogue) => dialogue.reporter.clone(),
+            None => SharedReporter::new(report::reporter(&printer)),
+        };
+        reporter.cue(Cue::Accept(inventory.swarm.accepted.clone()));
         let shown = reporter.clone();
         let sink: Sink = Arc::new(move |event| {
             if let Some(journal) = &journal {
                 journal.record(&event);
+            }
+            if let Some(dialogue) = &dialogue {
+                dialogue.note(&event);
             }
             shown.event(event);
         });
@@ -216,6 +232,7 @@ impl<'a> Run<'a> {
             common,
             inventory,
             choices,
+            _clock: reporter.count_seconds(),
             reporter,
             sink,
             stop,

@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 use clap::Args;
 use skep_event::Command;
 use skep_plan::plan;
+use skep_view::report::Cue;
 
 use crate::run::failure::Failure;
 use crate::run::gate;
@@ -12,7 +13,7 @@ use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
 use crate::run::serve_setup;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit, fresh_boards, managers, plugins, ssh_key, stack, taken_out, volume};
+use crate::run::{Run, exit, fresh_boards, managers, outlook, plugins, ssh_key, stack, taken_out, volume};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Plan {
@@ -24,6 +25,7 @@ pub(super) struct Plan {
 }
 
 pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure> {
+    let common = &common.with_one_plan();
     let inventory = WholeInventory::load(common).await?;
     let stacks = stack::read_wanted(common, &inventory)?;
     let choices = stacks.inform(choices(common, &arguments.changing));
@@ -44,7 +46,10 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
         let has_problems = !plugins.problems.is_empty();
         pending |= show(&mut flow, plugins).await || has_problems;
     }
-    pending |= stacks.plan(flow.connections()).await?;
+    if let Some(plugins) = outlook::intended_plugins(flow.connections()) {
+        common.cue(Cue::Foresee(plugins));
+    }
+    pending |= stacks.plan(flow.connections()).await.inspect_err(|_| common.cue(Cue::Present))?;
     if let Some(pins) = volume::plan_for_others(flow.connections()).await {
         pending |= show(&mut flow, pins).await;
     }
@@ -52,6 +57,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
         flow.show(&serve);
         pending = true;
     }
+    common.cue(Cue::Present);
     flow.code = Some(exit_code(&flow, arguments.exit_code && pending));
     Ok(flow.finish())
 }

@@ -102,12 +102,24 @@ impl Row {
         self.record.changes() + services.count()
     }
 
+    fn was_refused(&self) -> bool {
+        let is_refusal = |event: &Event| match event {
+            Event::Finished { summary } => summary.exit_code == exit::REFUSED,
+            Event::StackPlanned { plan } => !plan.problems.is_empty(),
+            _ => false,
+        };
+        self.record.ending() == Ending::Failed
+            && self.changes() == 0
+            && self.record.events.iter().any(is_refusal)
+    }
+
     fn cells(&self) -> Vec<Cell> {
         let (cluster, nodes) = match self.record.started() {
             Some(Event::Started { cluster, nodes, .. }) => (cluster.as_str(), nodes.len()),
             _ => ("", 0),
         };
-        let (ended, tone) = ended(self.record.ending());
+        let (ended, tone) =
+            if self.was_refused() { ("refused", Tone::Warn) } else { ended(self.record.ending()) };
         vec![
             Cell::from(&self.record.id),
             Cell::from(began(&self.record.id).map(local).unwrap_or_default()),

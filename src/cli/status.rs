@@ -5,11 +5,14 @@ use std::time::Duration;
 use clap::Args;
 use skep_event::Command;
 use skep_exec::apply::Accounts;
+use skep_view::report::Cue;
+use skep_watch::next_step::NextStep;
 
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
+use crate::run::stack::served;
 use crate::run::watch::{Watched, browser, messages, terminal};
 use crate::run::{Run, exit};
 
@@ -53,6 +56,15 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
         true => run.reporter.status(&judged.status),
         false => run.reporter.status(&judged.status.without_repetitions().by_cause(&judged.look)),
     }
+    let ledger = judged.ledger.as_ref();
+    let checkout =
+        served::checkout(&run, ledger.and_then(|ledger| Some(ledger.commit.as_ref()?.id.as_str())));
+    let next =
+        NextStep::of(&run.view(&watched.fleet), &judged.look, ledger, checkout).map(|step| match step {
+            NextStep::Run(command) => run.on_this_inventory(&command.arguments()),
+            other => other.to_string(),
+        });
+    run.reporter.cue(Cue::Next(Vec::from_iter(next)));
     let deliveries = match notifier {
         Some(mut notifier) => notifier.step(&judged.look).await,
         None => Vec::new(),

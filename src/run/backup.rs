@@ -2,6 +2,7 @@
 
 mod file;
 mod held_state;
+mod later;
 mod node_key;
 mod output;
 mod trial;
@@ -23,6 +24,7 @@ use skep_plan::cluster::backup::{Manifest, VERSION};
 use skep_plan::cluster::{BACKUP_LABEL, Choices, ClusterView, Finding, restoring};
 use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::{SwarmAction, rescue};
+use skep_view::report::Cue;
 
 use crate::run::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, decrypt, keys, open};
 use crate::run::connections::Connections;
@@ -184,8 +186,16 @@ pub(crate) async fn restore(
         }
         None => early.as_ref().map(|content| decrypt(content, STORED, identity)).transpose()?,
     };
-    if let Some(backup) = &known {
-        first_manager(&inventory, &backup.manifest, node.as_ref())?;
+    let origin = match &known {
+        Some(Backup { manifest, .. }) => {
+            Some((manifest.made.as_str(), first_manager(&inventory, manifest, node.as_ref())?))
+        }
+        None => None,
+    };
+    let reading = common;
+    let common = &common.with_one_plan();
+    if let Some(dialogue) = common.open_dialogue() {
+        dialogue.foresee_restore([vec![later::revival(origin)], later::rest(&inventory)].concat());
     }
     if inventory.backup.is_some()
         && let Some(code) = prepare_hosts(common, path.is_some()).await?
@@ -196,7 +206,7 @@ pub(crate) async fn restore(
         Some(backup) if path.is_some() => backup,
         known => {
             // A machine that had another name has opened its repository only now.
-            let newest = stored(common, &inventory).await?;
+            let newest = stored(reading, &inventory).await?;
             match known {
                 Some(backup) if early.as_ref() == Some(&newest) => backup,
                 _ => decrypt(&newest, STORED, identity)?,
@@ -207,6 +217,9 @@ pub(crate) async fn restore(
     let mut flow =
         Workflow::begin(common, &inventory, Command::SwarmRestore, std::slice::from_ref(&node)).await?;
     flow.run.words = restore_words(path, identity, &node);
+    if let Some(dialogue) = common.open_dialogue() {
+        dialogue.foresee(later::rest(&inventory));
+    }
     if restoring::backup_time(&flow.view()) == Some(&backup.manifest.made) {
         flow.run.note("an earlier run has restored this backup, but did not finish");
     } else {
@@ -253,7 +266,7 @@ async fn prepare_hosts(common: &Common, has_file: bool) -> Result<Option<u8>, Fa
         }
         loaded => loaded?.without_stacks(),
     };
-    common.printer().note("first, new machines get their engines and their volumes");
+    common.cue(Cue::Continues);
     let choices = Choices { hosts_only: true, ..choices(common, &Default::default()) };
     let code = Box::pin(up::bring_up(common, &inventory, choices, None)).await?;
     Ok(Some(code).filter(|code| ![exit::OK, exit::UNREACHABLE].contains(code)))
@@ -320,6 +333,10 @@ fn check_name(inventory: &Inventory, manifest: &Manifest) -> Result<(), Failure>
 /// Starts the swarm again with one manager, then lets the other nodes join it.
 pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
+    let common = &common.with_one_plan();
+    if let Some(dialogue) = common.open_dialogue() {
+        dialogue.foresee(later::rest(&inventory));
+    }
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmRecover, &lost).await?;
     let names: Vec<&str> = lost.iter().map(|name| name.0.as_str()).collect();
     flow.run.words = Vec::from_iter((!lost.is_empty()).then(|| format!("--lost {}", names.join(","))));
@@ -390,10 +407,11 @@ async fn send_node_key(
 async fn continue_with_all(flow: Workflow<'_>) -> Result<u8, Failure> {
     let (common, is_done) = (flow.run.common, flow.is_well());
     let is_paused = restoring::backup_time(&flow.view()).is_some();
-    let code = flow.end().await;
     if !is_done {
-        return Ok(code);
+        return Ok(flow.end().await);
     }
+    common.cue(Cue::Continues);
+    flow.end().await;
     common.printer().note("the swarm works again; next, the other nodes join it, as with `skep up`");
     if is_paused {
         common

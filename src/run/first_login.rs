@@ -10,6 +10,7 @@ use skep_exec::apply::{Account, Accounts, millis};
 use skep_exec::fleet;
 use skep_inventory::model::NodeName;
 use skep_plan::plan::{self, Action, PhaseName, Plan, Step};
+use skep_view::report::Cue;
 
 use crate::run::gate;
 use crate::run::inventory_change;
@@ -25,13 +26,14 @@ pub(super) async fn take_in(flow: &mut Workflow<'_>, agreed: &[NodeName]) -> boo
         return true;
     }
     let is_agreed = decision.plan().steps().all(|(_, step)| agreed.contains(&step.node));
-    let allowed = if is_agreed && !flow.run.stop.is_asked() {
-        flow.show(decision.plan());
-        decision.allowed()
-    } else {
-        flow.agree("Do the first logins?", decision)
-    };
-    if let Some(plan) = allowed
+    flow.show(decision.plan());
+    flow.run.common.cue(Cue::Present);
+    let is_declined = || flow.run.stop.is_asked() || !(is_agreed || flow.ask("Do the first logins?"));
+    if flow.code.is_some() || is_declined() {
+        flow.code.get_or_insert(exit::FAILED);
+        return false;
+    }
+    if let Some(plan) = decision.allowed()
         && inventory_change::write_edit(flow)
     {
         match carry_out(&flow.run, &plan, &mut flow.fleet).await {

@@ -4,20 +4,29 @@ use std::path::Path;
 
 use skep_exec::fleet::{aliases, this_computer};
 use skep_inventory::model::{Inventory, NodeName};
-use skep_inventory::{Diagnostics, Loaded, import};
+use skep_inventory::{Diagnostic, Diagnostics, Loaded, import};
 use skep_plan::cluster::Choices;
 use skep_plan::plan::{placed, templates};
-use skep_view::report::Printer;
+use skep_view::report::{Cue, Printer};
 
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::{Caller, Changing, Common};
+use crate::run::{exit, file_warnings};
 
 /// Reads an inventory, but not the other files that it names. If it is a file of another tool, the error names the
 /// command that imports it.
 pub(crate) fn read(path: &Path) -> Result<Loaded, Diagnostics> {
-    skep_inventory::load_alone(path).map_err(|wrong| import::refuse_other_tools(path).unwrap_or(wrong))
+    let mut loaded = skep_inventory::load_alone(path)
+        .map_err(|wrong| import::refuse_other_tools(path).unwrap_or(wrong))?;
+    // Only the audit knows its IDs.
+    for (written, id) in loaded.file.accept.iter().zip(&loaded.inventory.swarm.accepted) {
+        if let Some(refusal) = skep_audit::accepted::refusal(id) {
+            loaded.warnings =
+                loaded.warnings.and_at(path, Diagnostic::error(written, &refusal.message, refusal.help()));
+        }
+    }
+    if loaded.warnings.has_errors() { Err(loaded.warnings) } else { Ok(loaded) }
 }
 
 /// Same as [`read`], and also reads the other files that the inventory names.
@@ -27,15 +36,19 @@ pub(crate) fn read_all(path: &Path) -> Result<Loaded, Diagnostics> {
     Ok(loaded)
 }
 
-/// Reads the inventory of `--inventory`, and prints what is wrong with it.
+/// Reads the inventory of `--inventory`. Its warnings belong to the commands that apply or check it.
 pub(crate) fn load(common: &Common) -> Result<Inventory, Failure> {
-    complete(common, read_and_warn(common)?)
+    complete(common, read_for_other_work(common)?)
+}
+
+fn read_for_other_work(common: &Common) -> Result<Inventory, Failure> {
+    if common.verbose > 0 { read_and_warn(common) } else { read_quietly(common) }
 }
 
 /// Same as [`load`], but without the files that nodes get. Reading them may take long, and only commands that place or
 /// compare them need them. Their entries stay, for no node, so that it is known which folders skep fills.
 pub(crate) fn load_without_files(common: &Common) -> Result<Inventory, Failure> {
-    let mut inventory = read_and_warn(common)?;
+    let mut inventory = read_for_other_work(common)?;
     let mut files = std::mem::take(&mut inventory.files);
     files.retain(|placed| !placed.credentials);
     files.iter_mut().for_each(|placed| placed.on.clear());
@@ -47,7 +60,11 @@ pub(crate) fn read_and_warn(common: &Common) -> Result<Inventory, Failure> {
     let Loaded { inventory, warnings, .. } =
         read(&common.inventory).map_err(|wrong| failure(common, &wrong))?;
     let printer = common.printer();
-    printer.note(&warnings.render(printer.stderr().colour));
+    if file_warnings::wait_for_plan(common) {
+        common.cue(Cue::Warn(warnings.iter().map(file_warnings::finding).collect()));
+    } else {
+        printer.note(&warnings.render(printer.stderr().colour));
+    }
     Ok(inventory)
 }
 

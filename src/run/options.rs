@@ -11,6 +11,7 @@ use skep_inventory::model::NodeName;
 use skep_view::report::Printer;
 
 use super::candidates;
+use super::dialogue::Dialogue;
 
 /// Options of every command.
 #[derive(Debug, Clone, Args)]
@@ -31,7 +32,7 @@ pub(crate) struct Common {
     /// Print errors only; commands that ask for confirmation need --yes
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub(crate) quiet: bool,
-    /// Print every step; with -vv also each login and request
+    /// Print every step, text, warning and note; with -vv also each login and request
     #[arg(short, long, global = true, action = ArgAction::Count)]
     pub(crate) verbose: u8,
     /// Do not ask for confirmation
@@ -66,6 +67,8 @@ pub(crate) struct Common {
     pub(crate) take_over: bool,
     #[arg(skip)]
     pub(crate) caller: Caller,
+    #[arg(skip)]
+    pub(crate) dialogue: Option<Dialogue>,
 }
 
 /// Who runs a command.

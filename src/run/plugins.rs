@@ -18,6 +18,8 @@ use skep_stack::program;
 
 use crate::run::Run;
 use crate::run::connections::Connections;
+use crate::run::outlook::{self, Stage};
+use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, manager};
 
@@ -95,8 +97,11 @@ fn stays(node: &NodeName, plugin: &str, users: &[String]) -> Finding {
 }
 
 /// Installs what is missing. Returns whether all nodes have their plugins.
-pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
+pub(super) async fn set_up(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
     let Some(plan) = plan(flow.connections()).await else { return true };
+    if !plan.is_empty() {
+        outlook::foresee(flow.connections(), stacks, Stage::Plugins).await;
+    }
     execute::whole(flow, plan).await
 }
 

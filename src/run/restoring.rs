@@ -9,7 +9,7 @@ use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::Manager;
 use skep_plan::cluster::{Finding, restoring, waits};
 use skep_plan::plan::Plan;
-use skep_plan::plan::swarm::rescue;
+use skep_plan::plan::swarm::{outsiders, rescue};
 use skep_view::report::{Level, finding};
 use skep_volumes::{Repositories, old_labels};
 
@@ -74,7 +74,9 @@ pub(super) async fn release(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
         return false;
     }
     flow.look_again().await;
-    stacks.deploy(flow).await
+    let is_deployed = stacks.deploy(flow).await;
+    let dead = outsiders::after_restore(&flow.view());
+    is_deployed && (dead.is_empty() || execute::whole(flow, dead).await)
 }
 
 /// Says so if the run ends with paused members.

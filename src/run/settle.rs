@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use skep_base::words::list;
 use skep_event::Event;
 use skep_exec::apply::any_failed;
 use skep_plan::cluster::health::Health;
@@ -25,6 +26,33 @@ pub(super) struct Differences {
     pub(super) passing: Vec<Finding>,
     /// Lasting problems that fail the run, although the swarm works.
     pub(super) aside: Vec<Finding>,
+}
+
+/// A wait for the swarm. No step runs meanwhile, so a long one needs a line of its own.
+struct Wait {
+    begun: Instant,
+    limit: Duration,
+    is_explained: bool,
+}
+
+impl Wait {
+    fn up_to(limit: Duration) -> Self {
+        Self { begun: Instant::now(), limit, is_explained: false }
+    }
+
+    fn left(&self) -> Duration {
+        self.limit.saturating_sub(self.begun.elapsed())
+    }
+
+    fn explain_if_long(&mut self, flow: &Workflow<'_>) {
+        if self.is_explained || self.begun.elapsed() < 10 * SECOND {
+            return;
+        }
+        self.is_explained = true;
+        let nodes = Vec::from_iter(flow.view().membership().unsettled_nodes());
+        let what = if nodes.is_empty() { "settle".to_owned() } else { format!("hear from {}", list(&nodes)) };
+        flow.run.note(&format!("waiting up to {} s for the swarm to {what}", self.limit.as_secs()));
+    }
 }
 
 /// Waits until a manager answers for the swarm.
@@ -95,8 +123,9 @@ pub(super) async fn look_until(
     pause: Duration,
     mut is_over: impl FnMut(&Workflow<'_>) -> bool,
 ) {
-    let deadline = Instant::now() + limit;
-    while !is_over(flow) && !flow.run.stop.is_asked() && Instant::now() < deadline {
+    let mut wait = Wait::up_to(limit);
+    while !is_over(flow) && !flow.run.stop.is_asked() && !wait.left().is_zero() {
+        wait.explain_if_long(flow);
         sleep(pause).await;
         flow.look_again().await;
     }
@@ -135,7 +164,7 @@ async fn settled_differences(
     differences: impl Fn(&Workflow<'_>) -> Differences,
 ) -> Differences {
     let changed = !flow.accounts.is_empty();
-    let deadline = Instant::now() + if changed { waits::NOTICE } else { waits::HEARTBEATS };
+    let mut wait = Wait::up_to(if changed { waits::NOTICE } else { waits::HEARTBEATS });
     let mut pause = SECOND / 4;
     let mut look_again = changed;
     loop {
@@ -148,9 +177,10 @@ async fn settled_differences(
         let may_change = changed || !view.membership().unsettled_nodes().is_empty();
         let is_lost = view.membership().lost_state(&view).is_some() || view.membership().is_explained();
         look_again = may_change && !is_lost;
-        if differences.passing.is_empty() || !look_again || Instant::now() + pause > deadline {
+        if differences.passing.is_empty() || !look_again || pause > wait.left() {
             return differences;
         }
+        wait.explain_if_long(flow);
         sleep(pause).await;
         pause = (pause * 2).min(4 * SECOND);
     }

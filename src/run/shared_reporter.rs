@@ -2,9 +2,11 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
+use std::time::Duration;
 
 use skep_event::Event;
-use skep_view::report::{Reporter, Status};
+use skep_view::report::{Cue, Reporter, Status};
+use tokio::task::JoinSet;
 
 /// The reporter of a run. While skep asks the user something, the reporter shows nothing and keeps the events. Senders
 /// do not wait for it, because connections to other hosts would run into their timeouts.
@@ -25,6 +27,33 @@ impl SharedReporter {
     pub(crate) fn event(&self, event: Event) {
         self.waiting().push_back(event);
         self.catch_up();
+    }
+
+    /// Gives the reporter a hint about the events.
+    pub(crate) fn cue(&self, cue: Cue) {
+        let mut reporter = self.lock();
+        while let Some(event) = self.next() {
+            reporter.event(&event);
+        }
+        reporter.cue(cue);
+        drop(reporter);
+        self.catch_up();
+    }
+
+    /// Sends a tick each second, until the result is dropped. During a question, no time passes.
+    pub(crate) fn count_seconds(&self) -> JoinSet<()> {
+        let shared = self.clone();
+        let mut clock = JoinSet::new();
+        clock.spawn(async move {
+            loop {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                if let Ok(mut reporter) = shared.0.reporter.try_lock() {
+                    reporter.cue(Cue::Tick);
+                }
+                shared.catch_up();
+            }
+        });
+        clock
     }
 
     /// Shows `status`, the result of the run.

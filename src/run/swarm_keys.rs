@@ -139,7 +139,13 @@ pub(crate) async fn read_key(run: &Run<'_>) -> Result<SecretString, Failure> {
         let typed = asks(Question { prompt: "Unlock key of the swarm: ".to_owned(), echo: false }).await;
         typed.and_then(|typed| find_key(typed.expose_secret().as_bytes()))
     } else {
-        find_key(std::io::stdin().lock())
+        let mut input = std::io::stdin().lock();
+        if input.fill_buf().is_ok_and(<[u8]>::is_empty) {
+            return Err(missing(
+                "the swarm is locked, and skep cannot ask for its unlock key without a terminal",
+            ));
+        }
+        find_key(input)
     };
     key.ok_or_else(|| missing("this is not the unlock key of a swarm"))
 }

@@ -22,6 +22,11 @@ pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> 
     let record = sought(common, sought_run)?;
     let inventory = load(common)?;
     check(&record, &inventory)?;
+    if record.events.iter().any(|event| matches!(event, Event::ImageDone { .. })) {
+        common
+            .printer()
+            .note("the images that this run has brought to nodes stay; `skep image ls` lists them");
+    }
     let past_run = record.past_run();
     let run = Run::undoing(common, &inventory, &past_run, !plan_only)?;
     let mut flow = Workflow::open(run, !plan_only).await?;

@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 
 use skep_agent::resource::disk::probe::Block;
 use skep_event::Command;
+use skep_event::part::{Intention, Part};
 use skep_exec::apply;
 use skep_gate::Allowed;
 use skep_inventory::hardware::Disk;
@@ -21,14 +22,15 @@ use crate::run::inputs::WholeInventory;
 use crate::run::inventory_change;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
+use crate::run::outlook::{self, Stage};
 use crate::run::serve_setup;
 use crate::run::settle;
 use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, backup, cut_off, exit, first_login, floating, fresh_boards, image, joined, managers, placed,
-    plugins, restoring, ssh_key, taken_out, volume,
+    Run, ask, backup, cut_off, exit, first_login, floating, fresh_boards, image, incomplete, joined,
+    managers, placed, plugins, restoring, ssh_key, taken_out, volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -38,6 +40,7 @@ pub(crate) async fn bring_up(
     choices: Choices,
     edit: Option<&InventoryChange<'_>>,
 ) -> Result<u8, Failure> {
+    let common = &common.with_one_plan();
     let stacks = stack::read_wanted(common, inventory)?;
     // A restore of the swarm must not wait for that.
     if !choices.hosts_only {
@@ -55,7 +58,9 @@ pub(crate) async fn bring_up(
     refuse_early(&mut flow);
     stack::served::refuse_old_checkout(&mut flow).await;
     let agreed = Box::pin(fresh_boards::offer(&mut flow, &changed)).await;
-    if flow.code.is_none() && first_login::take_in(&mut flow, &agreed).await && repair_clones(&mut flow).await
+    if flow.code.is_none()
+        && first_login::take_in(&mut flow, &agreed).await
+        && repair_clones(&mut flow, &stacks).await
     {
         flow.run.choices.reboot |= may_reboot(&flow);
         let agreed = may_format(flow.connections());
@@ -84,6 +89,7 @@ pub(crate) async fn bring_up(
     }
     if !flow.run.choices.hosts_only {
         restoring::report_unfinished(&mut flow);
+        incomplete::explain(&flow, &stacks);
     }
     Ok(flow.end_for_all().await)
 }
@@ -126,7 +132,7 @@ fn may_format(connections: Connections<'_>) -> Vec<String> {
     plan::hardware::blank(&view).into_iter().filter(agrees).map(|(word, ..)| word).collect()
 }
 
-/// Plans, asks and applies, until nothing more can be planned. Returns the hooks that wait for plugins and stacks. None
+/// Plans, asks and applies, until nothing more can be planned. Returns the hooks that wait for the later parts. None
 /// if a plan is refused or declined.
 async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<Vec<Step>>>> {
     let mut plan = settle::plan_at_rest(flow).await;
@@ -138,11 +144,15 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
     loop {
         Box::pin(floating::check(flow.connections(), stacks, &mut plan)).await;
         let decision = gate::for_hosts(flow.connections(), plan).await;
+        if !decision.plan().is_empty() && decision.plan().refusals.is_empty() {
+            outlook::foresee(flow.connections(), stacks, Stage::Hosts).await;
+        }
         let mut done = flow.agree(DO_THIS, decision)?;
         if keeps_inventory(flow.connections(), &done) || !inventory_change::write_edit(flow) {
             return None;
         }
-        if !stacks.is_empty() || !flow.run.inventory.plugins.is_empty() {
+        let inventory = flow.run.inventory;
+        if !stacks.is_empty() || !inventory.plugins.is_empty() || inventory.serve.is_some() {
             last_hooks.extend(done.take_last_hooks());
         }
         if let Err(failure) = Box::pin(backup::execute_unlocked(flow, &done)).await {
@@ -203,7 +213,7 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     if !set_up_services(flow, stacks).await {
         flow.code = Some(exit::FAILED);
     }
-    if !is_whole {
+    if !is_whole || flow.run.common.is_declined() {
         return;
     }
     // If no host has changed, the deployment of the stacks notes this without a request of its own.
@@ -227,7 +237,7 @@ async fn set_up_services(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
         return false;
     }
     let is_deployed = volume::follow_restored(flow).await
-        && plugins::set_up(flow).await
+        && plugins::set_up(flow, stacks).await
         && stacks.deploy(flow).await
         && volume::pin_others(flow).await;
     if is_deployed && ends_restore {
@@ -236,7 +246,7 @@ async fn set_up_services(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
     is_deployed
 }
 
-/// Runs the hooks that have waited for plugins and stacks. As in any plan, a node that has failed runs none.
+/// Runs the hooks that have waited for plugins, stacks and `serve`. As in any plan, a node that has failed runs none.
 async fn run_last_hooks(flow: &mut Workflow<'_>, mut hooks: Vec<Phase<Vec<Step>>>) {
     for phase in &mut hooks {
         phase.steps.retain(|step| match step.node.0 == plan::CONTROLLER {
@@ -252,13 +262,21 @@ async fn run_last_hooks(flow: &mut Workflow<'_>, mut hooks: Vec<Phase<Vec<Step>>
 
 /// Gives hosts that were copied from one card new IDs and names, if the user asked for it. This comes first, because
 /// skep can only plan for hosts that it can distinguish. Returns whether the run continues.
-async fn repair_clones(flow: &mut Workflow<'_>) -> bool {
+async fn repair_clones(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
     let decision = gate::for_hosts(flow.connections(), plan::repairs(&flow.view())).await;
     if decision.plan().is_empty() {
         return true;
     }
+    if let Some(dialogue) = flow.run.common.open_dialogue() {
+        let restarts = plan::restart_originals(&flow.view(), decision.plan());
+        let restarts = gate::for_hosts(flow.connections(), restarts).await;
+        let rest = Intention::new("then", Vec::new(), "make the hosts and the swarm as the inventory says");
+        let mut later = vec![outlook::steps_and_warnings(restarts.plan().clone()), Part::Intended(rest)];
+        later.extend(Box::pin(outlook::after(flow.connections(), stacks, Stage::Hosts)).await);
+        dialogue.foresee(later);
+    }
     // Only failures of these repairs end the run. If a first login has failed before, the other hosts still continue.
-    let Some(plan) = flow.agree("Do this first?", decision) else { return false };
+    let Some(plan) = flow.agree(DO_THIS, decision) else { return false };
     if !execute_and_read_again(flow, &plan).await {
         return false;
     }

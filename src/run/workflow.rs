@@ -12,6 +12,7 @@ use skep_gate::{Allowed, Decision, Difference, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, Finding};
 use skep_plan::plan::Plan;
+use skep_view::report::Cue;
 
 use crate::run::connections::{Access, Connections};
 use crate::run::end::End;
@@ -19,7 +20,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::manager;
 use crate::run::options::Common;
-use crate::run::{Fleet, Run, ask, exit, outcome};
+use crate::run::{Fleet, Run, ask, exit, outcome, own_texts};
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";
@@ -112,6 +113,9 @@ impl<'a> Workflow<'a> {
 
     /// Shows a plan. If it is refused, so is the run.
     pub(crate) fn show(&mut self, plan: &Plan) {
+        if !self.run.common.json {
+            self.run.reporter.cue(Cue::OwnTexts(own_texts::replaced_by(plan)));
+        }
         (self.run.sink)(Event::Planned { plan: plan.clone() });
         if !plan.refusals.is_empty() {
             self.code = Some(exit::REFUSED);
@@ -157,11 +161,23 @@ impl<'a> Workflow<'a> {
         self.may_go_on(question, false)
     }
 
-    /// Asks about a plan, unless it changes nothing.
+    /// Asks about a plan, unless it changes nothing, or the user has agreed to it as a part of an earlier one.
     pub(crate) fn may_go_on(&self, question: &str, changes_nothing: bool) -> bool {
+        if self.run.stop.is_asked() {
+            return false;
+        }
+        match &self.run.common.dialogue {
+            _ if changes_nothing => true,
+            Some(dialogue) => dialogue.allows(|| self.ask(question)),
+            None => self.ask(question),
+        }
+    }
+
+    /// Asks a question whose answer holds for no other part.
+    pub(super) fn ask(&self, question: &str) -> bool {
         let declined =
             if self.accounts.is_empty() { "nothing was changed" } else { "nothing more was changed" };
-        !self.run.stop.is_asked() && (changes_nothing || ask::go_ahead(&self.run, question, declined))
+        ask::go_ahead(&self.run, question, declined)
     }
 
     /// Whether everything was done so far.

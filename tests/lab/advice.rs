@@ -96,7 +96,8 @@ pub(crate) fn commands(report: &str) -> Vec<String> {
 
 pub(crate) fn next(printed: &str) -> Vec<String> {
     let lines = printed.lines().skip_while(|line| *line != "next:").skip(1);
-    lines.map_while(|line| line.strip_prefix("  ")).map(str::to_owned).collect()
+    let steps = lines.map_while(|line| line.strip_prefix("  "));
+    steps.map(|step| step.split('`').nth(1).unwrap_or(step).to_owned()).collect()
 }
 
 /// Where a command runs: on a manager if the report says so, else on the first node that it names.

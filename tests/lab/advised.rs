@@ -38,7 +38,9 @@ fn forced() {
     bench.settles("n3", |members| members[2..].iter().all(|member| member.contains("Ready")));
     bench.inventory(&roles(&left, &left), "");
     bench.skep(&["up", "--yes"]).exits(0);
-    assert_eq!(bench.members("n3"), ["n3 Ready Leader", "n4 Ready Reachable", "n5 Ready Reachable"]);
+    // If the overlay has lost n3, its engine restarts, and any of the three may lead.
+    let members = bench.members("n3").join(", ").replacen("Leader", "Reachable", 1);
+    assert_eq!(members, "n3 Ready Reachable, n4 Ready Reachable, n5 Ready Reachable");
     assert!(overlay_passes(&bench, "n4", "n3") && overlay_passes(&bench, "n5", "n3"));
     bench.settles_to("n3", replicas, "10/10");
 

@@ -7,6 +7,7 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
+pub mod accepted;
 #[cfg(test)]
 mod audited;
 mod boot;
@@ -29,6 +30,7 @@ mod nfs;
 mod open_steps;
 mod packages;
 pub mod reach;
+pub mod readiness;
 mod report;
 mod services;
 mod space_and_memory;
@@ -229,6 +231,7 @@ pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         (check.examine)(case).into_iter().map(|verdict| Finding { check: check.id.to_owned(), ..verdict })
     });
     let mut verdicts: Vec<_> = judged.collect();
+    verdicts.iter_mut().for_each(|verdict| accepted::apply(&case.inventory().swarm.accepted, verdict));
     verdicts.sort_by_cached_key(|finding| {
         let needs_nothing = finding.severity == Severity::Note && finding.remedy.is_empty();
         let of_kernel = check(&finding.check).is_some_and(|check| check.family == Family::Kernel);

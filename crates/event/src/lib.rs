@@ -6,7 +6,9 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
+pub mod agreement;
 mod command;
+pub mod part;
 
 use std::path::PathBuf;
 

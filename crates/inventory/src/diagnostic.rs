@@ -234,7 +234,8 @@ impl Diagnostics {
     }
 
     /// Adds a diagnostic about bytes of the same text, which was read from `file`.
-    pub(super) fn and_at(self, file: &Path, one: Diagnostic) -> Self {
+    #[must_use]
+    pub fn and_at(self, file: &Path, one: Diagnostic) -> Self {
         let one = one.in_file(file, &self.source);
         self.and(vec![one])
     }

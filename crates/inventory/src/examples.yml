@@ -1,6 +1,7 @@
 # An example for each key of the inventory, by the section of the schema. Those of `Node` are also used for `defaults`.
 File:
   $schema: schema.json
+  accept: [swarm-managers]
   backup: {to: /mnt/nas/backup}
   boot: {reboot: auto}
   ca: home-ca.pem

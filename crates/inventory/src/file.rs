@@ -62,6 +62,9 @@ pub struct File {
     pub floating: Entries<super::floating::FloatingKeys>,
     /// Whether the ports of the swarm and of NFS are closed to other machines. Default: false.
     pub firewall: Option<Spot<super::firewall::FirewallKeys>>,
+    /// The IDs of findings that you know and accept, as `skep audit` shows them in brackets. Default: none.
+    #[serde(default)]
+    pub accept: Vec<Spot<String>>,
     /// Boot settings of boards that containers need.
     #[serde(default)]
     pub boot: boot::BootKeys,

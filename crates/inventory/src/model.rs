@@ -343,6 +343,9 @@ pub struct Swarm {
     /// Whether a task with files waits for its predecessor. None if the inventory does not say.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub one_writer: Option<bool>,
+    /// The key `accept`.
+    #[serde(skip)]
+    pub accepted: Vec<String>,
     /// The key `ca`.
     #[serde(skip)]
     pub authorities: Authorities,

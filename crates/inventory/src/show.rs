@@ -109,6 +109,7 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         ("ca", Yaml::of(&swarm.authorities.file)),
         ("floating", Yaml::mapping(swarm.floating.iter().map(|one| (&one.name, Yaml::of(one))))),
         ("firewall", Yaml::of(&swarm.firewall)),
+        ("accept", Yaml::of(&swarm.accepted)),
         ("boot", boot),
         ("templates", Yaml::of(&templates.folder)),
         ("hooks", Yaml::new(Value::List(hooks.collect()), &(0..0))),

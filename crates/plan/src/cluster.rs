@@ -10,6 +10,7 @@ pub mod certificate;
 pub mod data_path;
 pub mod disk;
 mod finding;
+mod finding_cause;
 pub mod floating;
 pub mod hardware;
 pub mod health;
@@ -41,7 +42,8 @@ pub mod waits;
 
 use skep_inventory::model::NodeName;
 
-pub use finding::{AboutService, Cause, Evidence, Finding, NextCommand, Severity};
+pub use finding::{AboutService, Evidence, Finding, NextCommand, Severity};
+pub use finding_cause::{Cause, DataRisk, Standing};
 pub use holdings::Holdings;
 pub use host::Host;
 pub use obstacle::Obstacle;

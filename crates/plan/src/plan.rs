@@ -20,6 +20,7 @@ mod hooks;
 mod host;
 mod in_turn;
 pub mod layout;
+mod losses;
 mod make;
 pub mod next_engine;
 pub mod node_reboot;
@@ -168,6 +169,13 @@ pub struct Origin {
     pub path: PathBuf,
     /// The template line for each line of the new text, such as `exports.j2:7`.
     pub lines: Vec<String>,
+}
+
+impl Origin {
+    /// Whether the text comes from a template of the user. A built-in one has no folder.
+    pub fn is_users(&self) -> bool {
+        self.lines.iter().any(|line| line.contains('/'))
+    }
 }
 
 /// The steps of one stage of a run. The next phase begins when all steps have ended.

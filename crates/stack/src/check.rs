@@ -5,7 +5,6 @@ use skep_docker::{Member, Port, Service, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
 
 use super::convert::{Network, Stack};
-use super::image::Image;
 use super::plan::{Planned, ServiceChange, StackPlan, advice};
 use super::{networks, placement, plugins};
 
@@ -188,29 +187,4 @@ fn fills(old: &Spec, new: &Spec, nodes: usize) -> bool {
     let Some(each) = new.ports().any(is_held).then_some(1).or(limit) else { return false };
     let tasks = |spec: &Spec| spec.replicas().unwrap_or(nodes as u64);
     nodes > 0 && tasks(old).min(tasks(new)) >= each * nodes as u64
-}
-
-/// Warns about new services that may cause trouble later: images without a fixed version, and updates that stop
-/// halfway.
-pub(super) fn risky_settings(created: &[&ServiceChange], plan: &mut StackPlan) {
-    let name = |work: &&ServiceChange| work.name().to_owned();
-    let floating: Vec<_> = created.iter().copied().filter(|work| Image::read(&work.image).floats()).collect();
-    if !floating.is_empty() {
-        let names = list(&floating.iter().map(name).collect::<Vec<_>>());
-        let message = format!("{names}: the image has no fixed version, so each deploy may change it");
-        plan.warnings.push(advice(
-            message,
-            "name a version, such as `nginx:1.29`, to decide yourself when the image changes",
-        ));
-    }
-    let stops = |work: &&&ServiceChange| !work.spec.has_update_config() && work.spec.is_replicated();
-    let stopping: Vec<_> = created.iter().filter(stops).collect();
-    if !stopping.is_empty() {
-        let names = list(&stopping.iter().map(|work| work.name()).collect::<Vec<_>>());
-        let message = format!("{names}: a failed update stops halfway, because `update_config` is missing");
-        plan.warnings.push(advice(
-            message,
-            "with `deploy: {update_config: {failure_action: rollback}}`, the swarm undoes a failed update",
-        ));
-    }
 }

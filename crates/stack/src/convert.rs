@@ -6,6 +6,8 @@
 mod container;
 mod deploy;
 mod files;
+#[cfg(test)]
+mod key_table;
 mod mounts;
 mod networks;
 mod ports;
@@ -52,13 +54,14 @@ pub struct Stack {
 
 /// Converts a project to a stack. Also returns its problems, such as keys that have no effect in a swarm.
 pub fn convert(project: &Project, name: &str) -> (Stack, Vec<Diagnostic>) {
-    const TOP: [&str; 8] =
-        ["version", "name", "services", "networks", "volumes", "configs", "secrets", "models"];
     let problems = Problems::default();
     let top = Section { node: &project.root, problems: &problems }.open(&project.root, &TOP);
     let stack = Context { project, top, stack: name }.stack();
     (stack, problems.into_inner())
 }
+
+/// The keys at the top of a file.
+const TOP: [&str; 8] = ["version", "name", "services", "networks", "volumes", "configs", "secrets", "models"];
 
 /// The data that the conversion needs.
 struct Context<'p> {

@@ -128,6 +128,9 @@ impl Assessment {
     }
 
     fn help_without_command(&self) -> String {
+        if let Cause::Unplaced { why: Some(NoPlace::Down(node)), .. } = &self.cause {
+            return format!("it starts by itself when {node} is back");
+        }
         let cure = match self.cause.missing_path() {
             Some(MissingPath::Device) => "connect that device to the node of the task",
             Some(MissingPath::FileOrFolder) => CREATE_THE_PATH,
@@ -175,7 +178,10 @@ impl Replicas<'_> {
     /// The words for a cause, with what else explains it.
     fn reason(&self, cause: &Cause) -> String {
         let is_well = cause.condition() <= Condition::Running;
-        let only_waits = *cause == Cause::Starts(Progress::EndOfUpdate);
+        let only_waits = matches!(
+            cause,
+            Cause::Starts(Progress::EndOfUpdate) | Cause::Unplaced { why: Some(NoPlace::Down(_)), .. }
+        );
         if is_well || only_waits || self.stop().is_some() {
             return cause.to_string();
         }
@@ -282,13 +288,12 @@ impl Replicas<'_> {
             return Some(NoPlace::Idle(idle.name().to_owned()));
         }
         if let Some(down) = fitting.first() {
-            // A node that went down with a task is named anyway.
-            return self.nodes_to_blame().is_empty().then(|| NoPlace::Down(down.name().to_owned()));
+            return Some(NoPlace::Down(down.name().to_owned()));
         }
-        // A pin has a finding of its own.
-        match unfit(&pins::unpinned(spec), &self.swarm.members)? {
-            Unfit::Constraint(text) => Some(NoPlace::Constraint(text)),
-            Unfit::Combination => None,
+        match unfit(&pins::unpinned(spec), &self.swarm.members) {
+            Some(Unfit::Constraint(text)) => Some(NoPlace::Constraint(text)),
+            Some(Unfit::Combination) => None,
+            None => (!pins::of(spec).is_empty()).then_some(NoPlace::Data),
         }
     }
 

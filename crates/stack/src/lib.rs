@@ -40,6 +40,7 @@ pub mod share_users;
 pub mod slow_stop;
 pub mod source;
 pub mod spread;
+pub mod style;
 pub mod tasks;
 pub mod trial;
 pub mod troubles;

@@ -18,7 +18,7 @@ use super::compare::{Change, Difference, compare_services};
 use super::convert::{Service, Stack};
 use super::health::{Assessment, Condition};
 
-use super::{check, features, pins, placement, slow_stop};
+use super::{check, features, pins, placement, slow_stop, style};
 
 /// What a registry reports about an image.
 #[derive(Debug, Clone, PartialEq)]
@@ -160,8 +160,9 @@ pub fn plan(
             observed,
         );
     }
-    let created: Vec<&ServiceChange> = planned.work.iter().filter(|work| work.running.is_none()).collect();
-    check::risky_settings(&created, &mut planned.shown);
+    let mut created = in_order(&stack.services);
+    created.retain(|service| options.includes(service) && observed.service(&service.name).is_none());
+    planned.shown.warnings.extend(style::advice(&created));
     planned.remove = services_not_in_files(stack, observed, options, &mut planned.shown);
     check::ports(observed, &mut planned);
     planned

@@ -5,14 +5,18 @@
 
 mod activity;
 mod audits;
+mod cue;
 mod diff;
+mod ending;
 mod errors;
 mod html;
 mod interruptions;
 mod json;
+mod lasting_states;
 mod live_lines;
 pub mod live_page;
 mod node_lines;
+mod one_plan;
 mod overview;
 mod plain;
 mod plan;
@@ -28,6 +32,7 @@ mod surface;
 mod table;
 mod terminal;
 mod text;
+mod warnings;
 
 use std::io;
 
@@ -35,6 +40,7 @@ use skep_event::Event;
 
 pub use activity::Activity;
 pub use audits::{explanation, list as explanations, page as audit_page};
+pub use cue::Cue;
 pub use errors::{Level, error, fault, finding};
 pub use overview::Overview;
 pub use printer::{Printer, Verbosity};
@@ -49,6 +55,9 @@ pub use text::printable;
 pub trait Reporter {
     /// Shows an event.
     fn event(&mut self, event: &Event);
+
+    /// Takes a hint about how to show the events. A reporter for programs needs none.
+    fn cue(&mut self, _cue: Cue) {}
 
     /// Shows the state of the cluster.
     fn status(&mut self, status: &Status);

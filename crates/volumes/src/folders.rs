@@ -7,7 +7,7 @@ use skep_agent::backup::folders::rule_for;
 use skep_base::words::list;
 use skep_docker::Spec;
 use skep_inventory::model::Inventory;
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::local_files::written_folders;
 
 /// Whether a folder has neither a rule nor another source: shares have backups of their own, and skep places `files`.
@@ -34,6 +34,7 @@ pub fn warning<'s>(specs: impl Iterator<Item = &'s Spec>, inventory: &Inventory)
             "services write to folders without a backup: {}",
             list(&Vec::from_iter(&folders))
         ))
-        .remedy(help),
+        .remedy(help)
+        .risking(DataRisk::NoBackup),
     )
 }

@@ -6,8 +6,8 @@ use skep_agent::backup::folders::{is_folder, labelled_volume};
 use skep_agent::backup::volume::SHARE;
 use skep_docker::{Member, Service};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::age;
+use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::pins;
 use skep_stack::placement::eligible;
 
@@ -89,7 +89,7 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
             }
             false => help(catalog, first, on, departure),
         };
-        Some(Finding::warning_of(node, message, help))
+        Some(Finding::warning_of(node, message, help).risking(DataRisk::StayBehind))
     };
     nodes.iter().filter_map(warning).collect()
 }

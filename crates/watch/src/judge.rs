@@ -12,7 +12,7 @@ use skep_docker::SwarmSnapshot;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::health::{FindingKind, Health};
 use skep_plan::cluster::{
-    BACKUP_LABEL, ClusterView, Finding, Severity, hardware, open_hosts, restoring, volume_labels,
+    BACKUP_LABEL, ClusterView, Finding, NextCommand, Severity, hardware, open_hosts, restoring, volume_labels,
 };
 use skep_plan::plan::{self, firewall};
 use skep_stack::health::Condition;
@@ -157,6 +157,7 @@ fn missing_stacks<'a>(
     stacks.filter(|stack| of_stack(&swarm.services, &stack.name).next().is_none()).map(|stack| {
         Finding::warning(format!("the stack {} is in the inventory, but does not run", stack.name))
             .remedy("`skep up` deploys it; if it should not run, take it out of `stacks`")
+            .cured_by(NextCommand::up("deploys it"))
     })
 }
 

@@ -6,6 +6,7 @@
 pub mod details;
 mod judge;
 mod meter;
+pub mod next_step;
 mod problem;
 mod read_details;
 mod timeline;

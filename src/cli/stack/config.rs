@@ -8,7 +8,8 @@ use skep_inventory::{Inventory, Severity};
 use skep_stack::config::config;
 use skep_stack::convert::convert;
 use skep_stack::load::load;
-use skep_stack::writers;
+use skep_stack::{style, writers};
+use skep_view::report::{Level, finding};
 
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -85,6 +86,9 @@ pub(super) fn check(common: &Common, files: &Check) -> Result<u8, Failure> {
         return Ok(if project.is_usable() { exit::OK } else { exit::USAGE });
     }
     told(&project, &project.problems.iter().collect::<Vec<_>>(), &printer)?;
+    for advice in style::advice(&Vec::from_iter(&stack.services)) {
+        printer.note(&finding(Level::Warning, &advice, printer.stderr()));
+    }
     printer.result(&format!("{}: {}, no errors", project.name, count(stack.services.len(), "service")));
     Ok(exit::OK)
 }

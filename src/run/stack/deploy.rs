@@ -18,7 +18,7 @@ use skep_stack::load::Project;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Options, Planned, StackPlan, Versions, of_stack};
 use skep_stack::plugins::{Plugin, missing};
-use skep_view::report::{Level, finding};
+use skep_view::report::{Cue, Level, finding};
 
 use crate::run::connections::Connections;
 use crate::run::failure::Failure;
@@ -107,6 +107,9 @@ impl<'a> Prepared<'a> {
             .warnings
             .extend(Box::pin(switch::drift(connections, wanted, &decision.plan().switch.containers)).await);
         shown.join_findings();
+        if !shown.is_empty() {
+            project::add_warnings_to_plan(connections.run.common, project);
+        }
         // An image that cannot get to a node is a problem too.
         let change = if shown.problems.is_empty() { decision.allowed() } else { None };
         Ok(Self {
@@ -144,6 +147,7 @@ async fn ask_nodes(
 }
 
 pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> Result<u8, Failure> {
+    let common = &common.with_one_plan();
     let inventory = load(common)?;
     let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
     let run = Run::about_services(common, &inventory, Command::StackDiff, false)?;
@@ -161,11 +165,14 @@ pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> R
         exit::OK
     };
     flow.run.show_stack(&shown);
+    common.cue(Cue::Present);
     Ok(flow.end_on_swarm(code, None).await)
 }
 
 pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failure> {
-    let (inventory, files, detach) = (load(common)?, &arguments.files, arguments.detach.unwrap_or_default());
+    let common = &common.with_one_plan();
+    let inventory = load(common)?;
+    let files = &arguments.files;
     let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
     let (flow, manager, observed) =
         Workflow::begin_on_swarm(common, &inventory, Command::StackDeploy).await?;
@@ -176,7 +183,7 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
         flow.connections().leave().await;
         return Err(Failure::new(exit::REFUSED, &refusal.message).help(refusal.help()));
     }
-    let options = files.options(&read.1, detach);
+    let options = files.options(&read.1, arguments.detach.unwrap_or_default());
     let prepared =
         Prepared::make(flow.connections(), &manager, &observed, &read, files.resolve_image, &options, None)
             .await?;
@@ -189,7 +196,7 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
             return Ok(flow.end_on_swarm(failure.code, None).await);
         }
     };
-    let has_failed = code != exit::OK && prepared.shown.problems.is_empty();
+    let has_failed = code != exit::OK && prepared.shown.problems.is_empty() && !common.is_declined();
     Ok(flow.end_on_swarm(code, has_failed.then(|| format!("stack ps {}", read.1.name))).await)
 }
 

@@ -10,12 +10,12 @@ use skep_stack::convert::{Stack, convert};
 use skep_stack::load::{Project, Request, load_with};
 use skep_stack::placed::bind_placed;
 use skep_stack::{devices, volumes};
-use skep_view::report::Printer;
+use skep_view::report::{Cue, Printer};
 
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
+use crate::run::{exit, file_warnings};
 use skep_exec::content;
 
 /// The files that skep looks for if the user names none. `docker compose` does the same.
@@ -64,8 +64,18 @@ pub(crate) fn read(
     sources: &Sources,
 ) -> Result<(Project, Stack), Failure> {
     let (project, stack) = converted(&request(inventory, name, sources)?, inventory);
-    told(&project, &project.problems.iter().collect::<Vec<_>>(), &common.printer())?;
+    if !file_warnings::wait_for_plan(common) || project.problems.iter().any(Diagnostic::is_error) {
+        told(&project, &project.problems.iter().collect::<Vec<_>>(), &common.printer())?;
+    }
     Ok((project, stack))
+}
+
+/// Adds the warnings that [`read`] has held back to the plan. The caller knows that the stack changes.
+pub(super) fn add_warnings_to_plan(common: &Common, project: &Project) {
+    if file_warnings::wait_for_plan(common) {
+        let finding = |problem| file_warnings::finding(&project.sources.diagnostic(problem));
+        common.cue(Cue::Warn(project.problems.iter().map(finding).collect()));
+    }
 }
 
 /// The stack, and its project with all problems that need no host to be found.

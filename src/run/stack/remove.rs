@@ -13,6 +13,7 @@ use crate::run::workflow::Workflow;
 use crate::run::{execute, gate};
 
 pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failure> {
+    let common = &common.with_one_plan();
     let inventory = load_without_files(common)?;
     let (flow, manager, mut swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRm).await?;
     let connections = flow.connections();

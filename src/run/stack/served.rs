@@ -15,6 +15,7 @@ use skep_plan::plan::{Plan, serve};
 use skep_stack::convert::{Content, Stack};
 use skep_stack::load::Project;
 use skep_stack::source::clean;
+use skep_watch::next_step::Checkout;
 
 use crate::run::Run;
 use crate::run::connections::Connections;
@@ -58,6 +59,24 @@ pub(super) async fn behind(run: &Run<'_>, manager: &Manager) -> Option<Finding> 
         format!("your checkout lacks the commit {id:.7}, which `skep serve` has taken from the repository");
     let help = "run `git pull`; to go on with your files, use `--trust-inventory`";
     (!has_had(run.inventory, &id)).then(|| Finding::new(&[], message, help))
+}
+
+/// How the checkout stands to the repository. `deployed` is the last commit of `skep serve`. Asks no git server.
+pub(crate) fn checkout(run: &Run<'_>, deployed: Option<&str>) -> Checkout {
+    let follows = run.inventory.serve.as_ref().is_some_and(|serve| serve.policy.repository.is_some());
+    if !follows || !is_checkout(run) {
+        return Checkout::None;
+    }
+    let prints = |arguments: &[&str]| git(run.inventory, arguments).is_some_and(|output| !output.is_empty());
+    if prints(&["--no-optional-locks", "status", "--porcelain", "--untracked-files=no"]) {
+        return Checkout::Uncommitted;
+    }
+    if deployed.is_some_and(|id| !has_had(run.inventory, id)) {
+        return Checkout::Behind;
+    }
+    let mut unpushed = vec!["rev-list", "-1", "HEAD", "--not", "--remotes", "--end-of-options"];
+    unpushed.extend(deployed);
+    if prints(&unpushed) { Checkout::Ahead } else { Checkout::Pushed }
 }
 
 /// Whether the checkout has a commit, or its branch has had it. `git pull` does not undo an amend or a rebase.

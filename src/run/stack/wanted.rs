@@ -4,20 +4,24 @@
 use std::collections::BTreeSet;
 
 use skep_docker::Spec;
+use skep_event::part::{Intention, Part};
 use skep_exec::apply::ledger;
 use skep_exec::apply::stack::{Manager, Resolve};
 use skep_inventory::Inventory;
 use skep_plan::cluster::Choices;
+use skep_plan::cluster::membership::NodeStanding;
 use skep_stack::convert::Stack;
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
-use skep_stack::plan::Options;
+use skep_stack::plan::{Options, StackPlan};
 use skep_stack::slow_stop::risky_grace;
+use skep_view::report::Cue;
 
 use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::manager;
 use crate::run::options::Common;
+use crate::run::outlook::{self, Stage};
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::options::Sources;
 use crate::run::stack::{START_LIMIT, project, served};
@@ -37,18 +41,36 @@ pub(crate) fn read(common: &Common, inventory: &Inventory) -> Result<Stacks, Fai
 }
 
 impl Stacks {
-    /// Shows what would change in the stacks. Returns whether anything would change. Shows nothing without a swarm
-    /// yet.
+    /// Shows what would change in the stacks. Returns whether anything would change in a swarm that exists.
     pub(crate) async fn plan(&self, connections: Connections<'_>) -> Result<bool, Failure> {
-        let mut pending = false;
-        if let Some(manager) = self.manager(connections) {
-            for read in &self.0 {
-                let prepared = prepare(connections, &manager, read).await?;
-                pending |= !prepared.shown.is_empty();
-                connections.run.show_stack(&prepared.shown);
+        let Some(manager) = self.manager(connections) else {
+            for part in self.foresee(connections, 0).await {
+                connections.run.common.cue(Cue::Foresee(part));
             }
+            return Ok(false);
+        };
+        let mut pending = false;
+        for read in &self.0 {
+            let prepared = prepare(connections, &manager, read).await?;
+            pending |= !prepared.shown.is_empty();
+            connections.run.show_stack(&prepared.shown);
         }
         Ok(pending)
+    }
+
+    /// The plans of the stacks from this index on, as far as they are known before the earlier parts are done.
+    pub(in crate::run) async fn foresee(&self, connections: Connections<'_>, first: usize) -> Vec<Part> {
+        let manager = self.manager(connections);
+        let mut parts = Vec::new();
+        for read in &self.0[first..] {
+            let prepared = match &manager {
+                Some(manager) => Box::pin(prepare(connections, manager, read)).await.ok(),
+                None => None,
+            };
+            parts
+                .push(prepared.map_or_else(|| intended(connections, read), |prepared| prepared.shown.into()));
+        }
+        parts
     }
 
     /// Deploys all stacks, one after another, except those that need one that has failed. Returns
@@ -66,14 +88,14 @@ impl Stacks {
             let _ = ledger::change(manager.api(), note).await;
         }
         let mut failed = Vec::new();
-        for (read, named) in self.0.iter().zip(&flow.run.inventory.stacks) {
+        for (index, named) in flow.run.inventory.stacks.iter().enumerate() {
             let went_well = match named.needs.iter().find(|needed| failed.contains(needed)) {
-                _ if flow.run.stop.is_asked() => return false,
+                _ if flow.run.stop.is_asked() || flow.run.common.is_declined() => return false,
                 Some(needed) => Err(Failure::failed(format!(
                     "{} is not deployed, because {needed} failed or was declined",
                     named.name
                 ))),
-                None => one(flow, &manager, read).await,
+                None => self.deploy_one(flow, &manager, index).await,
             };
             if !went_well.inspect_err(|failure| failure.print(&flow.run.common.printer())).unwrap_or_default()
             {
@@ -81,6 +103,19 @@ impl Stacks {
             }
         }
         failed.is_empty()
+    }
+
+    async fn deploy_one(
+        &self,
+        flow: &Workflow<'_>,
+        manager: &Manager,
+        index: usize,
+    ) -> Result<bool, Failure> {
+        let prepared = prepare(flow.connections(), manager, &self.0[index]).await?;
+        if !prepared.shown.is_empty() && prepared.shown.problems.is_empty() {
+            outlook::foresee(flow.connections(), self, Stage::Stack(index)).await;
+        }
+        carry_out(flow, manager, &prepared, DeployMode { sends_logins: true, limit: START_LIMIT }).await
     }
 
     /// Fails if `skep serve` would refuse each commit with these stacks.
@@ -140,7 +175,16 @@ async fn prepare<'a>(
     Prepared::make(connections, manager, &observed, read, Resolve::Always, &options, None).await
 }
 
-async fn one(flow: &Workflow<'_>, manager: &Manager, read: &(Project, Stack)) -> Result<bool, Failure> {
-    let how = DeployMode { sends_logins: true, limit: START_LIMIT };
-    carry_out(flow, manager, &prepare(flow.connections(), manager, read).await?, how).await
+/// What skep intends for a stack that it cannot compare with a swarm. In a new swarm, it creates all services.
+fn intended(connections: Connections<'_>, (project, stack): &(Project, Stack)) -> Part {
+    project::add_warnings_to_plan(connections.run.common, project);
+    let view = connections.view();
+    if view.membership().standings.values().all(|standing| *standing == NodeStanding::Outside) {
+        return StackPlan::in_new_swarm(stack).into();
+    }
+    Part::Intended(Intention::new(
+        "stack",
+        Vec::new(),
+        format!("compare {} with its files, and deploy it", stack.name),
+    ))
 }

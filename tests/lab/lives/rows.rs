@@ -83,7 +83,8 @@ impl Home<'_> {
 
     /// Notes the backups that a command has made, and those that its plan has named.
     pub(super) fn hear_of_data(&mut self, command: &str, run: &Run) {
-        let steps = run.stdout.lines().filter(|line| line.starts_with("  ") && !line.contains("help:"));
+        let is_step = |line: &&str| line.starts_with("  ") || line.starts_with("backup  ");
+        let steps = run.stdout.lines().filter(is_step).filter(|line| !line.contains("help:"));
         let restores =
             Vec::from_iter(steps.filter(|line| line.contains("restore") || line.contains("as it was")));
         let is_backup = command == "volume backup" && run.code == 0;

@@ -4,8 +4,8 @@
 use skep_agent::server::task_files::Anonymous;
 use skep_docker::Spec;
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::contents;
+use skep_plan::cluster::{DataRisk, Finding};
 
 use crate::{Forecast, GateInput, Verdict};
 
@@ -36,7 +36,7 @@ fn warning(node: &NodeName, volume: &Anonymous, next: Option<&Spec>) -> Finding 
     if next.is_some_and(|next| !names_it(next)) {
         help += &format!(". For later ones, {}", line_to_add(volume));
     }
-    Finding::warning_of(node, message, help)
+    Finding::warning_of(node, message, help).risking(DataRisk::Deleted)
 }
 
 /// Whether a service names the volume, which a container has left. The engine then keeps it.

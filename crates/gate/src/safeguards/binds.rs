@@ -82,7 +82,7 @@ fn report(input: &GateInput<'_>, one: &Disruption, path: &str, mut lacking: Node
     if is_refused {
         verdict.refusals.push(finding);
     } else {
-        verdict.warnings.push(finding);
+        verdict.warnings.push(finding.caused_by(skep_plan::cluster::Cause::Downtime));
     }
 }
 

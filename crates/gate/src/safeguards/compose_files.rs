@@ -2,7 +2,7 @@
 
 use skep_docker::SwarmSnapshot;
 use skep_inventory::model::Inventory;
-use skep_plan::cluster::{Cause, Finding};
+use skep_plan::cluster::{Cause, DataRisk, Finding};
 use skep_plan::plan::layout::Layout;
 use skep_stack::placement::eligible;
 use skep_stack::plan::{ServiceChange, of_stack};
@@ -35,7 +35,7 @@ pub(super) fn judge_writers(draft: &Draft<'_>, verdict: &mut Verdict) {
         if commit.is_some() && adds_a_writer(work, &writers, &draft.swarm, inventory) {
             verdict.refusals.push(writers.refused());
         } else {
-            verdict.warnings.push(writers.planned());
+            verdict.warnings.push(writers.planned().risking(DataRisk::TwoWriters));
         }
     }
 }

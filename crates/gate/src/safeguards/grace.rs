@@ -1,6 +1,6 @@
 //! Safeguard: the plan names a task with files that does not get its grace period. An engine that stops does not know it.
 
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{DataRisk, Finding};
 use skep_plan::plan::task_effect::Absence;
 use skep_stack::plan::advice;
 use skep_stack::slow_stop::ENGINE_WAITS;
@@ -32,5 +32,5 @@ fn killed_early(input: &GateInput<'_>, one: &Disruption) -> Option<Finding> {
         format!(
             "to give it that time, run `skep node drain {node}` first, and `skep node activate {node}` afterwards"
         ),
-    ))
+    ).risking(DataRisk::Killed))
 }

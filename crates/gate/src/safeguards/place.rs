@@ -201,7 +201,7 @@ fn stays_down(
     if one.cause == Cause::Specification {
         verdict.refusals.push(finding);
     } else {
-        verdict.warnings.push(finding);
+        verdict.warnings.push(finding.caused_by(skep_plan::cluster::Cause::Downtime));
     }
     (format!("stays down: {cause}"), Downtime::UntilFixed)
 }

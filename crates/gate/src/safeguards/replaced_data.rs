@@ -3,7 +3,7 @@
 
 use skep_agent::backup::folders::{folder_name, is_folder};
 use skep_docker::{Mount, Spec};
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::local_files::data_of;
 use skep_stack::pins;
 use skep_stack::plan::advice;
@@ -19,7 +19,7 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             // The user has chosen a volume that has a label.
             let is_ready = pins::is_labelled(&input.swarm.members, &new) || task.has_files(&new);
             if is_folder(&new) {
-                verdict.warnings.push(warning(&task, next.name(), &old, &new));
+                verdict.warnings.push(warning(&task, next.name(), &old, &new).risking(DataRisk::Replaced));
             } else if !is_ready {
                 verdict.refusals.push(refusal(&task, next.name(), &old, &new));
             }

@@ -3,7 +3,7 @@
 
 use skep_agent::backup::folders::is_folder;
 use skep_docker::Spec;
-use skep_plan::cluster::{Finding, NODE_LABEL};
+use skep_plan::cluster::{DataRisk, Finding, NODE_LABEL};
 use skep_stack::local_files::moves_between;
 use skep_stack::pins;
 
@@ -14,7 +14,9 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     for spec in forecast.new_services() {
         let gets_a_pin = verdict.pins.iter().any(|pin| pin.holds(spec.name()));
         if !gets_a_pin && !pins::runs_anywhere(spec) {
-            verdict.warnings.extend(warning(input, forecast, spec));
+            verdict
+                .warnings
+                .extend(warning(input, forecast, spec).map(|found| found.risking(DataRisk::MayMove)));
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use skep_base::words::typed_word;
 use skep_docker::{Spec, SwarmSnapshot, TaskState};
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::compare::COMMIT;
 use skep_stack::placement::eligible;
 use skep_stack::plan::advice;
@@ -87,7 +87,7 @@ fn old_task_ends_in_time(&Successor { input, one, next, .. }: &Successor<'_>, ve
         match answer {
             Some(_) => verdict.refusals.push(advice(message, help)),
             // A node that was not read may have `one_writer`.
-            None => verdict.warnings.push(advice(message, help)),
+            None => verdict.warnings.push(advice(message, help).risking(DataRisk::TwoWriters)),
         }
     }
 }
@@ -134,7 +134,7 @@ fn no_twin_in_another_stack(successor: &Successor<'_>, verdict: &mut Verdict) {
             verdict.refusals.push(advice(message, about_twin(other.spec())));
         } else if meets {
             let help = "two writers destroy a database: if this is that stack under a new name, remove the old one first";
-            verdict.warnings.push(advice(message, help));
+            verdict.warnings.push(advice(message, help).risking(DataRisk::TwoWriters));
         }
     }
 }

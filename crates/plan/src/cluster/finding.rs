@@ -5,6 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use skep_inventory::model::NodeName;
 
+use super::finding_cause::{Cause, DataRisk, Standing};
+
 /// How bad a finding is, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -30,16 +32,6 @@ pub struct Evidence {
     pub text: String,
 }
 
-/// Why something is wrong, for code that has to know. Code never searches the words of a finding.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Cause {
-    /// Only people need to know it.
-    #[default]
-    Other,
-    /// A service waits for a volume or folder.
-    WaitsForData,
-}
-
 /// The subject of a finding that is about one service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AboutService {
@@ -63,6 +55,10 @@ pub enum NextCommand {
     Activate(String),
     /// `skep stack restart` for this service.
     Restart(String),
+    /// `skep swarm unlock`.
+    Unlock,
+    /// The move or restore of a volume that was interrupted, without the word `skep`.
+    Finish(String),
 }
 
 impl NextCommand {
@@ -70,15 +66,27 @@ impl NextCommand {
     pub fn up(effect: impl Into<String>) -> Self {
         Self::Up { effect: effect.into() }
     }
+
+    /// What the user types after `skep`.
+    pub fn arguments(&self) -> String {
+        match self {
+            Self::Up { .. } => "up".to_owned(),
+            Self::Start => "start".to_owned(),
+            Self::Activate(node) => format!("node activate {node}"),
+            Self::Restart(service) => format!("stack restart {service}"),
+            Self::Unlock => "swarm unlock".to_owned(),
+            Self::Finish(arguments) => arguments.clone(),
+        }
+    }
 }
 
 impl fmt::Display for NextCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "run `skep {}`", self.arguments())?;
         match self {
-            Self::Up { effect } => write!(f, "run `skep up`, which {effect}"),
-            Self::Start => write!(f, "run `skep start`"),
-            Self::Activate(node) => write!(f, "run `skep node activate {node}`"),
-            Self::Restart(service) => write!(f, "run `skep stack restart {service}`"),
+            Self::Up { effect } => write!(f, ", which {effect}"),
+            Self::Finish(_) => write!(f, " again"),
+            _ => Ok(()),
         }
     }
 }
@@ -113,6 +121,11 @@ impl Finding {
         let about = AboutService { name: name.to_owned(), statement: statement.into() };
         let message = format!("{name}: {}", about.statement);
         Self { service: Some(Box::new(about)), ..Self::new(&[], message, help) }
+    }
+
+    /// The same form for a node or a place in a file. A plan lists all subjects of one statement in one warning.
+    pub fn of_subject(subject: &str, statement: impl Into<String>, help: impl Into<String>) -> Self {
+        Self::of_service(subject, statement, help)
     }
 
     /// An error about one node, which a command fixes.
@@ -194,6 +207,24 @@ impl Finding {
     pub fn then_run(self, next: NextCommand) -> Self {
         let remedy = next.to_string();
         Self { next: Some(Box::new(next)), ..self.remedy(remedy) }
+    }
+
+    /// Sets the command that its remedy names already.
+    #[must_use]
+    pub fn cured_by(self, next: NextCommand) -> Self {
+        Self { next: Some(Box::new(next)), ..self }
+    }
+
+    /// Marks it as a lasting condition.
+    #[must_use]
+    pub fn standing(self, condition: Standing) -> Self {
+        self.caused_by(Cause::Standing(condition))
+    }
+
+    /// Marks it as a danger for data.
+    #[must_use]
+    pub fn risking(self, risk: DataRisk) -> Self {
+        self.caused_by(Cause::Data(risk))
     }
 
     /// Sets its cause.

@@ -10,7 +10,7 @@ use skep_inventory::model::{Inventory, Node, NodeName, Role};
 use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, role};
 use crate::cluster::quorum::{Managers, quorum, tolerance};
 use crate::cluster::remedy::{other_name, remedy_like};
-use crate::cluster::{ClusterView, Finding, disk};
+use crate::cluster::{ClusterView, Finding, NextCommand, disk};
 
 /// The health of the swarm.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -254,7 +254,10 @@ impl Health {
                 },
             ),
             Some(member) if member.role != node.role => {
-                (format!("{name} is a {}, not a {}", member.role, node.role), "run `skep up`".to_owned())
+                let message = format!("{name} is a {}, not a {}", member.role, node.role);
+                return Some(
+                    Finding::of(name, message, "run `skep up`").cured_by(NextCommand::up("changes its role")),
+                );
             }
             Some(NodeHealth { reachability: Some(seen), .. }) if seen != "reachable" => (
                 format!("the other managers see {name} as {seen}"),

@@ -8,8 +8,8 @@ use skep_agent::facts::SwarmNode;
 use skep_base::words::even_managers;
 use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
-use crate::cluster::Finding;
 use crate::cluster::membership::{is_manager, is_reachable};
+use crate::cluster::{Finding, Standing};
 
 /// The highest useful number of managers. More of them slow the raft store down and make nothing safer.
 pub const MOST_MANAGERS: usize = 7;
@@ -134,6 +134,7 @@ pub fn check_inventory(inventory: &Inventory) -> Result<Option<Finding>, Finding
             "the swarm has only 1 manager: while it is off, the swarm cannot be changed",
             "if you have 3 nodes or more, give 3 of them `role: manager`",
         )
+        .standing(Standing::OneManager)
     }))
 }
 

@@ -6,7 +6,7 @@ use skep_agent::host::Fault;
 use skep_base::words::{count, list, rough_time, small_size, typed_word};
 use skep_inventory::model::NodeName;
 
-use super::Finding;
+use super::{Finding, Standing};
 
 /// A nightly backup may fail once, or find the node off once.
 const OLD: u64 = 2 * 86_400;
@@ -150,6 +150,7 @@ pub fn on_node(node: &NodeName, has: &Installed) -> Option<Finding> {
     let message = format!("the backups of {node} are on a disk of {node}, so they are lost together with it");
     has.states().all(|state| state.is_on_node).then(|| {
         Finding::warning_of(node, message, "add a NAS or a bucket to `backup.to`, which takes a list")
+            .standing(Standing::BackupsOnNode)
     })
 }
 

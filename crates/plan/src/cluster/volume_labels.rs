@@ -8,7 +8,7 @@ use std::fmt;
 use skep_agent::backup::folders::labelled_volume;
 use skep_base::words::typed_word;
 
-use super::{ClusterView, Finding, labelled_name};
+use super::{ClusterView, Finding, NextCommand, labelled_name};
 
 pub use skep_agent::backup::folders::VOLUME_LABEL;
 
@@ -44,11 +44,15 @@ impl Place {
 
     /// The command that finishes the work on a volume. Returns None if nothing is unfinished.
     pub fn unfinished(&self, volume: &str) -> Option<String> {
+        Some(format!("skep {}", self.rest(volume)?))
+    }
+
+    fn rest(&self, volume: &str) -> Option<String> {
         let volume = typed_word(volume);
         match self {
             Self::Here | Self::Lost => None,
-            Self::MovingTo(node) => Some(format!("skep volume move {volume} {node}")),
-            Self::Restoring => Some(format!("skep volume restore {volume}")),
+            Self::MovingTo(node) => Some(format!("volume move {volume} {node}")),
+            Self::Restoring => Some(format!("volume restore {volume}")),
         }
     }
 }
@@ -84,13 +88,10 @@ fn labels<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = (&'v str, &'v s
 /// Moves and restores that were interrupted.
 pub fn unfinished(view: &ClusterView<'_>) -> Vec<Finding> {
     let finding = |(node, volume, place): (&str, String, Place)| {
-        let help = format!("run `{}` again", place.unfinished(&volume)?);
+        let next = NextCommand::Finish(place.rest(&volume)?);
         let work = if place == Place::Restoring { "restore" } else { "move" };
-        Some(Finding::warning_of(
-            &node.into(),
-            format!("the {work} of the volume {volume} is not finished"),
-            help,
-        ))
+        let message = format!("the {work} of the volume {volume} is not finished");
+        Some(Finding::warning(message).about([node.into()]).then_run(next))
     };
     let can_go_on = |(.., place): &(_, _, Place)| match place {
         Place::MovingTo(to) => view.membership().records().any(|record| labelled_name(record) == Some(to)),

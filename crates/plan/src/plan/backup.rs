@@ -20,7 +20,7 @@ use super::draft::Draft;
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::membership::{CutOff, NodeStanding};
 use crate::cluster::volume_labels::{Place, all_places};
-use crate::cluster::{ClusterView, Finding, volume_backups};
+use crate::cluster::{ClusterView, DataRisk, Finding, volume_backups};
 
 /// The packages that nodes need.
 pub(super) fn packages(inventory: &Inventory) -> BTreeSet<&'static str> {
@@ -142,7 +142,9 @@ fn restore(
             labelled().filter(|(name, ..)| *name == node.0).map(|(_, volume, _)| volume).collect();
         let message = format!("the services of {} start with empty volumes on {node}", list(&own));
         let help = "`skep volume restore --all` restores them later";
-        draft.plan.warn((!own.is_empty()).then(|| Finding::of(node, message, help)));
+        draft
+            .plan
+            .warn((!own.is_empty()).then(|| Finding::of(node, message, help).risking(DataRisk::Replaced)));
         return None;
     }
     let is_own = |volume: &str| labelled().any(|(name, own, _)| name == node.0 && own == volume);

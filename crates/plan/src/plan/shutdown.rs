@@ -6,7 +6,7 @@ use skep_agent::facts::SwarmNode;
 use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
 use crate::cluster::obstacle::why_unread;
-use crate::cluster::{AVAILABILITY_LABEL, ClusterView, Finding, is_labelled, join};
+use crate::cluster::{AVAILABILITY_LABEL, ClusterView, Finding, NextCommand, is_labelled, join};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::secrets::through_manager;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step};
@@ -108,7 +108,7 @@ pub fn not_started(view: &ClusterView<'_>) -> Option<(Finding, bool)> {
         true => "the services have been stopped since `skep shutdown`".to_owned(),
         false => format!("skep has drained {}, and has not made it available again", join(&waiting)),
     };
-    (!waiting.is_empty()).then(|| (Finding::new(&[], message, "run `skep start`"), is_whole))
+    (!waiting.is_empty()).then(|| (Finding::error(message).then_run(NextCommand::Start), is_whole))
 }
 
 #[cfg(test)]

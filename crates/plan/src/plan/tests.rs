@@ -505,8 +505,10 @@ fn machine_ids_that_are_not_made_yet_are_no_clones() {
 fn a_plan_is_the_same_value_after_a_trip_through_json() {
     let mut world = World::new("home").manager("n1").worker("n2");
     share(&mut world.inventory);
-    let plan = make(&on_bare_hosts(world).view());
+    let mut plan = make(&on_bare_hosts(world).view());
     let json = serde_json::to_string(&plan).unwrap();
+    // JSON has only the words of a finding.
+    plan.warnings.iter_mut().for_each(|warning| warning.cause = Default::default());
     assert_eq!(serde_json::from_str::<Plan>(&json).unwrap(), plan);
 }
 

@@ -11,7 +11,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use skep_base::words::count;
+use skep_base::words::{count, list};
 use skep_inventory::model::{Node, NodeName, Role};
 
 pub use past_run::{PastAction, PastRun, PastStep};
@@ -20,6 +20,7 @@ use crate::cluster::{ClusterView, Finding, Holdings};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::undo::SwarmUndo;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step, in_turn};
+use crate::rules::grouped;
 
 /// Plans the undo of a run. If the run made the swarm, `holdings` is what the swarm contains.
 pub fn make(past_run: &PastRun, view: &ClusterView<'_>, holdings: Holdings) -> Plan {
@@ -129,9 +130,14 @@ fn within_reach(past_run: &PastRun, view: &ClusterView<'_>) -> (BTreeSet<NodeNam
 /// Warns of changes that stay, because they cannot be undone or are not in the journal.
 fn remaining(past_run: &PastRun, view: &ClusterView<'_>) -> Vec<Finding> {
     let help = &format!("`skep runs show {}` shows what is known of the run", past_run.run);
-    let lasting = past_run.lasting.iter().map(|(node, title)| {
-        Finding::of(node, format!("this step on {node} cannot be undone: {title}"), help)
-    });
+    let lasting = past_run
+        .lasting
+        .iter()
+        .filter(|(node, _)| view.choices.includes(node) || node.0 == super::CONTROLLER);
+    let lasting =
+        grouped(lasting.map(|(node, title)| (title, node.clone()))).into_iter().map(|(title, nodes)| {
+            Finding::new(&nodes, format!("this step on {} cannot be undone: {title}", list(&nodes)), help)
+        });
     let open = past_run.open.iter().map(|(node, title)| {
         let stay = "the changes of this step are not recorded, and stay";
         Finding::of(node, format!("the run was killed in the middle of `{title}` on {node}: {stay}"), help)

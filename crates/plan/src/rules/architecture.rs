@@ -4,7 +4,7 @@ use skep_base::words::list;
 use skep_inventory::model::NodeName;
 
 use super::grouped;
-use crate::cluster::{ClusterView, Finding, Host};
+use crate::cluster::{ClusterView, Finding, Host, Standing};
 
 /// The architectures of kernels, each with dpkg's name for it.
 const KERNELS: &[(&str, &str)] = &[("aarch64", "arm64"), ("x86_64", "amd64")];
@@ -32,6 +32,7 @@ pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
             format!("{packages} packages on an {kernel} kernel on {}: {effect}", list(&nodes)),
             HELP,
         )
+        .standing(Standing::MixedArchitecture)
     };
     groups.into_iter().map(finding).collect()
 }

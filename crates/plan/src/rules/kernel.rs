@@ -7,7 +7,7 @@ use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_inventory::sharing::{mounts, served};
 
 use super::grouped;
-use crate::cluster::{ClusterView, Finding, Host};
+use crate::cluster::{ClusterView, Finding, Host, Standing};
 
 /// What a kernel without IPVS costs.
 pub const NO_IP_VS: &str = "virtual IPs of services and the routing mesh do not work";
@@ -58,7 +58,9 @@ pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
         let mounts_smb = mounts(view.inventory, &node.name).any(|(share, _)| share.is_smb());
         Vec::from_iter((mounts_smb && lacks(&host.facts, "CIFS")).then_some("CIFS"))
     });
-    [vxlan, ip_vs, controllers, smb].concat()
+    let ip_vs = ip_vs.into_iter().map(|found| found.standing(Standing::NoVirtualIps));
+    let controllers = controllers.into_iter().map(|found| found.standing(Standing::NoLimits));
+    vxlan.into_iter().chain(ip_vs).chain(controllers).chain(smb).collect()
 }
 
 /// One finding for all nodes whose kernels lack the same options.

@@ -179,10 +179,7 @@ fn a_task_without_a_node_names_the_constraint_that_none_meets() {
     let placement = json!({"Constraints": ["node.labels.skep.node == old"]});
     seen.services[0].edit(|json| json["Spec"]["TaskTemplate"]["Placement"] = placement.clone());
     seen.tasks[0].edit(|json| json["Spec"]["Placement"] = placement);
-    assert_eq!(
-        health(&seen).1,
-        "0/1 running: no suitable node; no node meets `node.labels.skep.node == old`"
-    );
+    assert_eq!(health(&seen).1, "0/1 running: no node meets `node.labels.skep.node == old`");
 }
 
 #[test]
@@ -262,14 +259,11 @@ fn the_only_node_of_a_task_is_named_if_it_is_drained_or_down() {
     let mut seen = swarm(1, "", &[task(1, 1, "pending")]);
     assert_eq!(health(&seen).1, "0/1 running: no suitable node");
     seen.members[0].edit(|json| json["Spec"]["Availability"] = "drain".into());
-    assert_eq!(
-        health(&seen).1,
-        "0/1 running: no suitable node; n1 takes no tasks until `skep node activate n1`"
-    );
+    assert_eq!(health(&seen).1, "0/1 running: n1 takes no tasks until `skep node activate n1`");
     assert_eq!(Assessment::of_all(&seen)[0].finding().unwrap().help(), "run `skep node activate n1`");
     seen.members[0].edit(|json| json["Status"]["State"] = "down".into());
     seen.tasks[0].edit(|json| json["NodeID"] = Value::Null);
-    assert_eq!(health(&seen).1, "0/1 running: no suitable node; n1 is down");
+    assert_eq!(health(&seen).1, "0/1 running: waits for n1, which is down");
 }
 
 #[test]

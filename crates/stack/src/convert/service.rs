@@ -43,7 +43,7 @@ impl Service {
 }
 
 /// Keys of a service that are converted.
-const CONVERTED: [&str; 40] = [
+pub(super) const CONVERTED: [&str; 40] = [
     "cap_add",
     "cap_drop",
     "command",

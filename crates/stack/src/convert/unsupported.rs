@@ -9,7 +9,7 @@ use super::read::Section;
 type Row = (&'static [&'static str], &'static str, &'static str);
 
 /// Keys that have no effect in a swarm.
-const IGNORED: &[Row] = &[
+pub(super) const IGNORED: &[Row] = &[
     (&["annotations"], "containers get no annotations", "use `labels`"),
     (&["attach"], "only `docker compose up` uses it", ""),
     (&["blkio_config"], "reading and writing are not limited", ""),
@@ -97,7 +97,7 @@ const IGNORED: &[Row] = &[
 ];
 
 /// Keys without whose effect a service cannot work.
-const REFUSED: &[Row] = &[
+pub(super) const REFUSED: &[Row] = &[
     (&["provider"], "a swarm runs only containers", ""),
     (
         &["volumes_from"],

@@ -72,6 +72,8 @@ pub(crate) enum NoPlace {
     Idle(String),
     /// This node fits, but is down.
     Down(String),
+    /// Only its pin keeps it from all nodes.
+    Data,
     /// No node meets this constraint.
     Constraint(String),
 }
@@ -136,7 +138,7 @@ impl fmt::Display for Cause {
                 let end = failure.as_ref().map_or("its task was stopped", |failure| &failure.text);
                 write!(f, "{end}; its `restart_policy` allows no new task now")
             }
-            Self::Unplaced { failure, why: Some(why) } => write!(f, "{}; {why}", failure.text),
+            Self::Unplaced { why: Some(why), .. } => write!(f, "{why}"),
             Self::UpdateStopped { stop, old, running, failure } => {
                 write!(f, "{stop}")?;
                 if *old > 0 {
@@ -180,7 +182,8 @@ impl fmt::Display for NoPlace {
         match self {
             Self::ShutDown => f.write_str("no node takes tasks until `skep start`"),
             Self::Idle(node) => write!(f, "{node} takes no tasks until `skep node activate {node}`"),
-            Self::Down(node) => write!(f, "{node} is down"),
+            Self::Down(node) => write!(f, "waits for {node}, which is down"),
+            Self::Data => f.write_str("waits for its data"),
             Self::Constraint(text) => write!(f, "no node meets `{text}`"),
         }
     }

@@ -9,8 +9,8 @@ use skep_inventory::model::NodeName;
 use skep_inventory::yaml::joined;
 use skep_plan::cluster::Finding;
 
-use super::advice;
 use crate::compare::Change;
+use crate::convert::{Service, Stack};
 use crate::health::{Condition, ServiceHealth};
 use crate::pins;
 use crate::plugins::Plugin;
@@ -129,6 +129,17 @@ impl StackPlan {
         Self { stack: stack.to_owned(), ..Self::default() }
     }
 
+    /// What is known of the plan for a swarm that does not exist yet.
+    pub fn in_new_swarm(stack: &Stack) -> Self {
+        let created = |service: &Service| ServicePlan {
+            name: service.name.clone(),
+            fate: ServiceAction::Created,
+            restarts: false,
+            changes: Vec::new(),
+        };
+        Self { services: stack.services.iter().map(created).collect(), ..Self::of(&stack.name) }
+    }
+
     /// Makes one finding of those that differ only in their service.
     pub fn join_findings(&mut self) {
         for findings in [&mut self.warnings, &mut self.problems] {
@@ -163,7 +174,9 @@ fn joined_by_statement(findings: Vec<Finding>) -> Vec<Finding> {
     let finding_of_all = |(mut names, first): (Vec<String>, Finding)| {
         names.dedup();
         match &first.service {
-            Some(service) => advice(format!("{}: {}", list(&names), service.statement), first.help()),
+            Some(service) => {
+                Finding::of_subject(&list(&names), &service.statement, first.help()).caused_by(first.cause)
+            }
             None => first,
         }
     };

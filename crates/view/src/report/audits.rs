@@ -5,6 +5,7 @@ mod explain;
 mod findings;
 mod page;
 mod ports;
+mod readiness;
 
 use std::collections::BTreeMap;
 
@@ -33,9 +34,9 @@ const WIDEST: usize = 100;
 /// Lines of evidence that a finding shows without `-v`.
 const FEW: usize = 4;
 
-/// The whole report: a headline, the changes, the findings with their fixes, and the ports if some are blocked.
+/// The whole report: a headline, which node is ready for what, the changes, the findings with their fixes, and the ports if some are blocked.
 pub(super) fn text(report: &Report, since: Option<&Changes>, surface: &Surface) -> String {
-    let mut blocks = vec![headline(report, surface)];
+    let mut blocks = vec![headline(report, surface), readiness::table(report, surface)];
     blocks.extend(since.map(|changes| changes::text(changes, surface)));
     blocks
         .extend(groups(report).into_iter().filter_map(|(severity, found)| group(severity, &found, surface)));
@@ -141,6 +142,9 @@ fn group(severity: Severity, found: &[Grouped<'_>], surface: &Surface) -> Option
     if severity == Severity::Ok && !surface.verbose {
         return None;
     }
+    if severity == Severity::Note && !surface.verbose {
+        return Some(surface.paint(Tone::Dim, &format!("{}, shown by -v", count(found.len(), "note"))));
+    }
     let width = names_width(found.iter().map(|finding| whom(&finding.nodes, surface)));
     let heading = surface.paint(style(severity).tone, style(severity).title);
     let lines = found.iter().flat_map(|finding| block(finding, width, surface));
@@ -166,7 +170,7 @@ fn block(finding: &Grouped<'_>, width: usize, surface: &Surface) -> Vec<String> 
         check: finding.check,
     };
     let mut lines = row.lines(width, surface);
-    if finding.severity < Severity::Note || (surface.verbose && finding.severity == Severity::Note) {
+    if finding.severity <= Severity::Note {
         let margin = " ".repeat(width + 6);
         lines.extend(
             details(finding, room(width, surface), surface).into_iter().map(|line| format!("{margin}{line}")),

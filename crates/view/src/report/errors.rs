@@ -44,6 +44,15 @@ pub(super) fn findings(level: Level, list: &[Finding], surface: &Surface) -> Vec
     list.iter().map(|one| finding(level, one, surface)).collect()
 }
 
+/// The message of a finding, after its nodes unless it names them.
+pub(super) fn with_nodes(finding: &Finding, surface: &Surface) -> String {
+    let about = names(&finding.nodes, surface);
+    if about.is_empty() || names_all(&finding.message, &about) {
+        return finding.message.clone();
+    }
+    format!("{about}: {}", finding.message)
+}
+
 fn render(level: Level, about: &str, message: &str, help: Option<&str>, surface: &Surface) -> String {
     let label = match level {
         Level::Error => surface.paint(Tone::Bad, "error:"),

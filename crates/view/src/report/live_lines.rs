@@ -12,7 +12,7 @@ use super::node_lines::{Board, FRAME};
 use super::plain::Plain;
 use super::surface::Surface;
 use super::terminal::Screen;
-use super::{Reporter, Status};
+use super::{Cue, Reporter, Status};
 
 /// Draws the board, and prints the lines of [`Plain`] above it.
 pub(super) struct Live {
@@ -93,6 +93,13 @@ impl Reporter for Live {
                 None => above.write(&lines),
             }
         }
+    }
+
+    fn cue(&mut self, cue: Cue) {
+        if matches!(cue, Cue::Present) {
+            self.hide();
+        }
+        self.above.cue(cue);
     }
 
     fn status(&mut self, status: &Status) {

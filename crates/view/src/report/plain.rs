@@ -5,19 +5,22 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use skep_base::words::count;
+use skep_event::part::Part;
 use skep_event::{Event, Summary};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_plan::plan::PhaseName;
 use skep_stack::image::Image;
 
+use super::ending::{self, Ending};
 use super::errors::{Level, findings};
+use super::lasting_states::LastingStates;
 use super::node_lines::Board;
+use super::one_plan::OnePlan;
 use super::printer::{Printer, Verbosity, write_line};
 use super::seen::{Goal, Nodes};
-use super::surface::{Surface, Tone};
+use super::surface::Tone;
 use super::text::{bytes, clean, duration, pad};
-use super::{Reporter, Status, audits, plan, quiet, stack, status, summary};
+use super::{Cue, Reporter, Status, audits, quiet, stack, status, summary};
 
 /// How often a long transfer gets a line.
 const NOW_AND_THEN: Duration = Duration::from_secs(15);
@@ -42,8 +45,9 @@ pub(super) struct Plain {
     last_messages: BTreeMap<NodeName, String>,
     /// When the last line about the image of each node was written.
     last_progress: BTreeMap<NodeName, Instant>,
-    /// The finished phases, with the milliseconds that each took.
-    phases: Vec<(PhaseName, u64)>,
+    states: LastingStates,
+    plan: OnePlan,
+    ending: Ending,
     streams: Streams,
 }
 
@@ -65,7 +69,9 @@ impl Plain {
             nodes: Nodes::default(),
             last_messages: BTreeMap::new(),
             last_progress: BTreeMap::new(),
-            phases: Vec::new(),
+            states: LastingStates::default(),
+            plan: OnePlan::default(),
+            ending: Ending::default(),
             streams,
         }
     }
@@ -73,14 +79,76 @@ impl Plain {
     /// The lines for an event.
     pub(super) fn tell(&mut self, event: &Event) -> Vec<Line> {
         self.nodes.apply(event);
+        self.states.apply(event);
+        self.ending.apply(event);
         let lines = match self.printer.verbosity() {
             Verbosity::Quiet if !self.steps => {
                 quiet::lines(event, &self.nodes, self.printer.stdout(), self.printer.stderr())
             }
-            _ => self.lines(event),
+            _ => [self.before_work(event), self.lines(event)].concat(),
         };
         self.board.apply(event, Duration::ZERO);
         lines
+    }
+
+    /// The lines for a cue.
+    pub(super) fn follow(&mut self, cue: Cue) -> Vec<Line> {
+        match cue {
+            Cue::Present => return vec![Line::Out(self.plan.present(&self.nodes, self.printer.stdout()))],
+            Cue::Tick => {
+                return self
+                    .states
+                    .tick()
+                    .iter()
+                    .flat_map(|(subject, state)| self.once(subject, "", state))
+                    .collect();
+            }
+            Cue::Gather => self.plan.gathers = true,
+            Cue::Foresee(part) => self.plan.waiting.push(part),
+            Cue::Warn(warnings) => self.plan.file_warnings.extend(warnings),
+            Cue::Accept(ids) => self.plan.accepted = ids,
+            Cue::OwnTexts(texts) => self.plan.own_texts.extend(texts),
+            Cue::Continues => self.ending.continues = true,
+            Cue::Remark(line) => self.ending.remark = Some(line),
+            Cue::Next(next) => self.ending.next = Some(next),
+        }
+        Vec::new()
+    }
+
+    /// A part of the plan that has needed no question is shown before its first step.
+    fn before_work(&mut self, event: &Event) -> Vec<Line> {
+        let begins = match event {
+            Event::PhaseStarted { .. } | Event::ImageStarted { .. } | Event::ServiceStarted { .. } => true,
+            Event::Verified { findings } => !findings.is_empty(),
+            _ => false,
+        };
+        if !begins || self.plan.waiting.is_empty() {
+            return Vec::new();
+        }
+        vec![Line::Out(self.plan.supplement(&self.nodes, self.printer.stdout()))]
+    }
+
+    fn planned(&mut self, part: Part) -> Vec<Line> {
+        self.plan.waiting.push(part);
+        if self.plan.gathers { Vec::new() } else { self.follow(Cue::Present) }
+    }
+
+    fn finished(&mut self, summary: &Summary) -> Vec<Line> {
+        if self.ending.holds_back(summary) {
+            return Vec::new();
+        }
+        let rest = self.plan.conclude(ending::is_well(summary), &self.nodes, self.printer.stdout());
+        let ending = std::mem::take(&mut self.ending).lines(summary, &self.nodes, &self.printer);
+        [vec![Line::Out(rest)], ending].concat()
+    }
+
+    /// Notes what a node or a service is doing. With `-v`, each state has a line.
+    fn state(&mut self, subject: &NodeName, state: String) -> Vec<Line> {
+        if self.printer.stderr().verbose {
+            return self.once(subject, "", &state);
+        }
+        self.states.note(subject, state);
+        Vec::new()
     }
 
     /// Writes lines to their streams.
@@ -96,6 +164,7 @@ impl Plain {
     fn lines(&mut self, event: &Event) -> Vec<Line> {
         let (out, err) = (*self.printer.stdout(), *self.printer.stderr());
         match event {
+            Event::Started { .. } | Event::Pushing { .. } | Event::Connected { .. } if !err.verbose => vec![],
             Event::Started { nodes, .. } if nodes.is_empty() => vec![],
             Event::Started { nodes, .. } => {
                 self.step(|_| format!("connecting to {}", count(nodes.len(), "node")))
@@ -114,14 +183,14 @@ impl Plain {
             Event::Planned { plan } => {
                 let causes =
                     summary::causes(&self.nodes, &err).into_iter().map(|cause| Line::Err(cause + "\n"));
-                causes.chain([Line::Out(plan::plan(plan, &self.nodes, &out))]).collect()
+                causes.chain(self.planned(plan.clone().into())).collect()
             }
             Event::StepStarted { node, phase, title, .. } if err.verbose && !self.printer.live() => self
                 .step(|plain| {
                     plain.about(node, phase, &format!("{} {}", clean(title), err.symbols().ellipsis))
                 }),
             Event::StepProgress { node, progress } if progress.total == 0 => {
-                self.once(node, "", &clean(&progress.text))
+                self.state(node, clean(&progress.text))
             }
             Event::StepDone { node, phase, ms, .. } => {
                 self.step(|plain| plain.done(node, phase, plain.title(node), *ms))
@@ -133,12 +202,8 @@ impl Plain {
                 self.step(|_| "stopping: finishing current steps, starting no others".to_owned())
             }
             Event::Verified { findings: found } => self.verified(found),
-            Event::PhaseDone { phase, ms } => {
-                self.phases.push((*phase, *ms));
-                vec![]
-            }
-            Event::Finished { summary } => finished(summary, &self.nodes, &self.phases, &out, &err),
-            Event::StackPlanned { plan } => vec![Line::Out(stack::plan(plan, &out))],
+            Event::Finished { summary } => self.finished(summary),
+            Event::StackPlanned { plan } => self.planned(plan.clone().into()),
             Event::StackReachable { addresses } => vec![Line::Out(stack::addresses(addresses, &out))],
             Event::ImageStarted { node, .. } => {
                 self.last_progress.insert(node.clone(), Instant::now());
@@ -158,7 +223,7 @@ impl Plain {
             Event::ImageFailed { node, image, fault } => self
                 .step(|plain| plain.failed(node, "image", &clean(&Image::read(image).short()), &fault.cause)),
             Event::ServiceProgress { service, progress } => {
-                self.once(&service.as_str().into(), "", &stack::progress(progress))
+                self.state(&service.as_str().into(), stack::progress(progress))
             }
             Event::ServiceDone { service, how, ms } => vec![Line::Err(stack::done(service, how, *ms, &err))],
             Event::ServiceFailed { service, cause, log } => {
@@ -168,6 +233,7 @@ impl Plain {
             | Event::ImageProgress { .. }
             | Event::ServiceStarted { .. }
             | Event::Declined
+            | Event::PhaseDone { .. }
             | Event::Surveyed { .. }
             | Event::PhaseStarted { .. }
             | Event::StepStarted { .. }
@@ -175,8 +241,8 @@ impl Plain {
         }
     }
 
-    /// The result of the check after the run. Empty if nothing was done and nothing was found.
-    fn verified(&self, found: &[Finding]) -> Vec<Line> {
+    /// The result of the check after the run. If it has found nothing, the summary says so.
+    fn verified(&mut self, found: &[Finding]) -> Vec<Line> {
         let surface = self.printer.stderr();
         if !found.is_empty() {
             return findings(Level::Error, found, surface).into_iter().map(Line::Err).collect();
@@ -186,8 +252,8 @@ impl Plain {
             Goal::Undo => "verified: what was undone is as it was before that run".to_owned(),
             Goal::Inventory | Goal::Command => format!("verified: {what} as the inventory wants"),
         };
-        let line = surface.paint(Tone::Good, &message);
-        if self.board.done() > 0 { vec![Line::Err(line)] } else { vec![] }
+        self.ending.verified = (self.board.done() > 0).then(|| surface.paint(Tone::Good, &message));
+        Vec::new()
     }
 
     fn step(&self, line: impl FnOnce(&Self) -> String) -> Vec<Line> {
@@ -236,6 +302,11 @@ impl Reporter for Plain {
         self.write(&lines);
     }
 
+    fn cue(&mut self, cue: Cue) {
+        let lines = self.follow(cue);
+        self.write(&lines);
+    }
+
     fn status(&mut self, status: &Status) {
         self.nodes.note_shown(&status.findings);
         let text = status::status(status, self.printer.stdout());
@@ -249,23 +320,6 @@ impl Reporter for Plain {
         };
         self.write(&[Line::Out(text)]);
     }
-}
-
-/// The table, then the failures with their fixes, then the commands to run next. People look at the end of the output
-/// first.
-fn finished(
-    summary: &Summary,
-    nodes: &Nodes,
-    phases: &[(PhaseName, u64)],
-    out: &Surface,
-    err: &Surface,
-) -> Vec<Line> {
-    let table =
-        summary::table(summary, phases, &nodes.obstacles, out).map(|table| Line::Out(format!("\n{table}")));
-    let failures =
-        summary::failures(summary, nodes, err).into_iter().map(|failure| Line::Err(format!("\n{failure}")));
-    let next = summary::next(summary, err).map(|next| Line::Err(format!("\n{next}")));
-    table.into_iter().chain(failures).chain(next).collect()
 }
 
 #[cfg(test)]
@@ -316,8 +370,12 @@ mod tests {
         let Event::Started { undoes, .. } = &mut undo[0] else { panic!("a run begins with its start") };
         *undoes = Some("r0".to_owned());
         assert_eq!(said(&undo).as_deref(), Some("verified: what was undone is as it was before that run"));
-        let failed = [&eventful_run()[..28], &[well]].concat();
-        assert_eq!(said(&failed).as_deref(), Some("verified: all other nodes are as the inventory wants"));
+        let ended_with = |exit_code| {
+            let summary = Summary { exit_code, ms: 0, nodes: Vec::new(), next: Vec::new() };
+            said(&[&eventful_run()[..28], &[well.clone(), Event::Finished { summary }]].concat())
+        };
+        assert_eq!(ended_with(5).as_deref(), Some("verified: all other nodes are as the inventory wants"));
+        assert_eq!(ended_with(1), None);
     }
 
     #[test]

@@ -4,22 +4,25 @@ use skep_event::Event;
 
 use super::errors::{Level, findings};
 use super::plain::Line;
+use super::plan::PlanText;
 use super::seen::Nodes;
 use super::surface::Surface;
-use super::{plan, stack, summary};
+use super::{stack, summary};
 
 /// The lines for an event with `--quiet`.
 pub(super) fn lines(event: &Event, nodes: &Nodes, out: &Surface, err: &Surface) -> Vec<Line> {
     let (errors, result) = match event {
         Event::Planned { plan } if nodes.plan_is_result => {
-            (summary::causes(nodes, err), Some(plan::plan(plan, nodes, out)))
+            (summary::causes(nodes, err), Some(PlanText::of(plan.clone()).whole(nodes, out)))
         }
         Event::Planned { plan } => {
             let found = findings(Level::Error, &[&plan.problems[..], &plan.refusals].concat(), err);
             ([summary::causes(nodes, err), found].concat(), None)
         }
         Event::Verified { findings: found } => (findings(Level::Error, found, err), None),
-        Event::StackPlanned { plan } if nodes.plan_is_result => (vec![], Some(stack::plan(plan, out))),
+        Event::StackPlanned { plan } if nodes.plan_is_result => {
+            (vec![], Some(PlanText::of(plan.clone()).whole(nodes, out)))
+        }
         Event::StackPlanned { plan } => (stack::problems(plan, err), None),
         Event::ServiceFailed { service, cause, log } => (vec![stack::failed(service, cause, log, err)], None),
         Event::Finished { summary } if summary.exit_code != 0 => {

@@ -6,6 +6,7 @@ use console::measure_text_width;
 use skep_agent::resource::Progress;
 use skep_base::words::{count, list};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
 use skep_plan::plan::volumes::rights;
 use skep_stack::compare::Change;
 use skep_stack::health::Condition;
@@ -22,8 +23,15 @@ use super::text::{clean, duration, pad};
 /// Digits of an image's digest that are shown.
 const DIGITS: usize = 12;
 
-/// The plan of a stack: new parts, changes, warnings and errors, and a line that sums them up.
-pub(super) fn plan(plan: &StackPlan, surface: &Surface) -> String {
+/// The name in a plan that is about the services of several stacks, or of none.
+const ANY_STACK: &str = "*";
+
+/// What changes in a stack, below its name. `open` is what skep checks again after the earlier parts of the plan.
+pub(super) fn lines<'f>(
+    plan: &StackPlan,
+    open: impl Iterator<Item = &'f Finding>,
+    surface: &Surface,
+) -> Vec<String> {
     let mut lines = new_parts(plan, surface);
     let changed = plan.services.iter().filter(|service| service.fate != ServiceAction::Unchanged);
     lines.extend(changed.flat_map(|service| service_lines(service, surface)));
@@ -33,18 +41,25 @@ pub(super) fn plan(plan: &StackPlan, surface: &Surface) -> String {
         let what = format!("service {}, {}", clean(&health.service), clean(&health.summary()));
         lines.push(item(Tone::Warn, verb, &what, surface));
     }
-    let mut blocks = Vec::new();
-    if !lines.is_empty() {
-        lines.insert(0, surface.paint(Tone::Strong, &clean(&format!("stack {}", plan.stack))));
-        blocks.push(lines.join("\n"));
+    for finding in open {
+        lines.push(item(
+            Tone::Warn,
+            "check ",
+            &format!("after the steps above; now: {}", finding.message),
+            surface,
+        ));
     }
-    blocks.extend(
-        super::interruptions::table(&plan.interruptions, surface).filter(|_| plan.problems.is_empty()),
-    );
-    blocks.extend(findings(Level::Warning, &plan.warnings, surface));
-    blocks.extend(problems(plan, surface));
-    blocks.push(verdict(plan));
-    blocks.join("\n\n")
+    if !lines.is_empty() {
+        let heading =
+            if plan.stack == ANY_STACK { "services".to_owned() } else { format!("stack {}", plan.stack) };
+        lines.insert(0, surface.paint(Tone::Strong, &clean(&heading)));
+    }
+    lines
+}
+
+/// Whether there is nothing to change, and nothing to wait for.
+pub(super) fn is_idle(plan: &StackPlan) -> bool {
+    plan.is_empty() && plan.unsettled.is_empty()
 }
 
 /// The networks, files, folders, images and plugins that a deployment adds.
@@ -150,27 +165,39 @@ fn short(text: &str) -> String {
     }
 }
 
-fn verdict(plan: &StackPlan) -> String {
+/// The line that sums up the plan of one stack.
+pub(super) fn verdict(plan: &StackPlan) -> String {
     let stack = clean(&plan.stack);
+    let is_named = stack != ANY_STACK;
     if !plan.problems.is_empty() {
-        return format!("{stack} cannot be deployed until these errors are fixed.");
+        let what =
+            if is_named { format!("{stack} cannot be deployed") } else { "Nothing is done".to_owned() };
+        return format!("{what} until these errors are fixed.");
     }
-    let number = |fate| plan.services.iter().filter(|service| service.fate == fate).count();
-    let kept = number(ServiceAction::Unchanged).saturating_sub(plan.unsettled.len());
-    if plan.is_empty() && plan.unsettled.is_empty() {
-        // The plan of `skep serve` has only the services that a commit changes.
-        return if kept == 0 {
-            format!("{stack} needs no change.")
-        } else {
-            format!("{stack} matches its files: {}.", count(kept, "service"))
-        };
+    if !is_named {
+        return format!("Plan: {}.", counts(&[plan]));
     }
+    if !is_idle(plan) {
+        return format!("Plan for {stack}: {}.", counts(&[plan]));
+    }
+    // The plan of `skep serve` has only the services that a commit changes.
+    match plan.services.iter().filter(|service| service.fate == ServiceAction::Unchanged).count() {
+        0 => format!("{stack} needs no change."),
+        kept => format!("{stack} matches its files: {}.", count(kept, "service")),
+    }
+}
+
+/// `2 services to create and 1 unchanged`.
+pub(super) fn counts(plans: &[&StackPlan]) -> String {
+    let number =
+        |fate| plans.iter().flat_map(|plan| &plan.services).filter(|service| service.fate == fate).count();
+    let unsettled = plans.iter().map(|plan| plan.unsettled.len()).sum();
     let all = [
         (number(ServiceAction::Created), "to create"),
         (number(ServiceAction::Updated) + number(ServiceAction::Replaced), "to change"),
         (number(ServiceAction::Removed), "to remove"),
-        (plan.unsettled.len(), "to wait for"),
-        (kept, "unchanged"),
+        (unsettled, "to wait for"),
+        (number(ServiceAction::Unchanged).saturating_sub(unsettled), "unchanged"),
     ];
     let mut told: Vec<String> = Vec::new();
     for (number, what) in all.into_iter().filter(|(number, _)| *number > 0) {
@@ -178,10 +205,7 @@ fn verdict(plan: &StackPlan) -> String {
         let number = if told.is_empty() { count(number, "service") } else { number.to_string() };
         told.push(format!("{number} {what}"));
     }
-    match told.is_empty() {
-        true => format!("Plan for {stack}: no service changes."),
-        false => format!("Plan for {stack}: {}.", list(&told)),
-    }
+    if told.is_empty() { "no service changes".to_owned() } else { list(&told) }
 }
 
 /// The progress of a service, for a log.
@@ -230,10 +254,14 @@ pub(super) fn addresses(services: &BTreeMap<String, Vec<String>>, surface: &Surf
 #[cfg(test)]
 mod tests {
     use skep_agent::resource::TextChange;
-    use skep_plan::cluster::Finding;
     use skep_stack::plan::{Folder, NewFile};
 
     use super::*;
+    use crate::report::plan::PlanText;
+
+    fn text(plan: &StackPlan) -> String {
+        PlanText::of(plan.clone()).whole(&Default::default(), &Surface::PLAIN)
+    }
 
     fn service(
         name: &str,
@@ -303,7 +331,7 @@ mod tests {
             warnings: vec![Finding::new(&[], "web_new runs `x`", "name a version")],
             problems: vec![],
         };
-        insta::assert_snapshot!(super::plan(&plan, &Surface::PLAIN));
+        insta::assert_snapshot!(text(&plan));
         let calm = StackPlan {
             networks: vec![],
             files: vec![],
@@ -314,7 +342,7 @@ mod tests {
             warnings: vec![],
             ..plan
         };
-        assert_eq!(super::plan(&calm, &Surface::PLAIN), "web matches its files: 1 service.");
+        assert_eq!(text(&calm), "web matches its files: 1 service.");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use skep_base::words::{count, needed, size};
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::Obstacle;
 use skep_plan::cluster::health::{Health, Missing, NodeHealth, NodeRef};
-use skep_plan::cluster::{Finding, NODE_LABEL};
+use skep_plan::cluster::{Finding, NODE_LABEL, NextCommand};
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_watch::usage::{NodeUsage, Portion};
 use skep_watch::{Look, ProblemKind, Subject};
@@ -109,6 +109,12 @@ impl Status {
             merged.push(Finding::of(node, Vec::from_iter(lines).join("\n"), help));
         }
         let commit = take(ProblemKind::DeployFailed, Subject::Swarm);
+        if !self.findings.is_empty() {
+            // Services wait for a move or a restore that was interrupted.
+            merged.extend(
+                self.warnings.extract_if(.., |it| matches!(it.next.as_deref(), Some(NextCommand::Finish(_)))),
+            );
+        }
         self.findings.splice(..0, merged);
         self.findings.extend(commit);
         self

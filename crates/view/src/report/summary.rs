@@ -1,5 +1,7 @@
 //! How a run ended: the nodes, then the failures with their fixes, then the commands to run next.
 
+use std::collections::BTreeSet;
+
 use skep_agent::host::Fault;
 use skep_base::words::count;
 use skep_event::{NodeSummary, Outcome, Summary};
@@ -8,6 +10,7 @@ use skep_plan::cluster::Obstacles;
 use skep_plan::plan::{CONTROLLER, PhaseName};
 
 use super::errors::{Level, fault_as};
+use super::plan::changes;
 use super::seen::Nodes;
 use super::surface::{Surface, Tone};
 use super::table::{Cell, Table};
@@ -16,30 +19,46 @@ use super::text::{clean, duration};
 /// If there are more nodes than this, those with nothing to do are only counted.
 const QUIET_NODES: usize = 10;
 
-/// The table of the nodes, a line that sums it up, and the time of each phase. None if no node was changed, stopped or
-/// failed, such as after `skep plan`.
-pub(super) fn table(
-    summary: &Summary,
-    phases: &[(PhaseName, u64)],
-    obstacles: &Obstacles,
-    surface: &Surface,
-) -> Option<String> {
-    summary.nodes.iter().any(worth_telling).then(|| {
-        let (shown, hidden) = shown(summary);
-        let mut table = Table::new(&["node", "", "outcome", "changed>", "time>"]);
-        for node in shown {
-            table.row(row(node, obstacles, surface));
-        }
-        let mut lines = vec![table.render(surface)];
-        if hidden > 0 {
-            lines.push(
-                surface.paint(Tone::Dim, &format!("{} with nothing to do", count(hidden, "more node"))),
-            );
-        }
-        let times = times(phases)
-            .map_or_else(String::new, |times| "\n".to_owned() + &surface.paint(Tone::Dim, &times));
-        format!("{}\n\n{}{times}", lines.join("\n"), verdict(summary, obstacles, surface))
-    })
+/// What the events of a run add to its summary.
+#[derive(Debug, Default)]
+pub(super) struct Details {
+    /// The finished phases, with the milliseconds that each took.
+    pub(super) phases: Vec<(PhaseName, u64)>,
+    pub(super) obstacles: Obstacles,
+    /// The nodes that have done all their steps, but on which something was impossible.
+    pub(super) incomplete: BTreeSet<NodeName>,
+}
+
+/// A line that sums up the run. A table of the nodes comes first if one is not done, and `-v` adds the time of each phase.
+/// None if no node was changed, stopped or failed, such as after `skep plan`.
+pub(super) fn table(summary: &Summary, details: &Details, surface: &Surface) -> Option<String> {
+    if !summary.nodes.iter().any(worth_telling) {
+        return None;
+    }
+    let is_done =
+        |node: &NodeSummary| matches!(node.outcome, Outcome::Ok | Outcome::Changed | Outcome::Skipped);
+    let mut lines = Vec::new();
+    if surface.verbose || !summary.nodes.iter().all(is_done) {
+        lines.push(nodes_table(summary, details, surface) + "\n");
+    }
+    lines.push(verdict(summary, details, surface));
+    if surface.verbose {
+        lines.extend(times(&details.phases).map(|times| surface.paint(Tone::Dim, &times)));
+    }
+    Some(lines.join("\n"))
+}
+
+fn nodes_table(summary: &Summary, details: &Details, surface: &Surface) -> String {
+    let (shown, hidden) = shown(summary);
+    let mut table = Table::new(&["node", "", "outcome", "changed>", "time>"]);
+    for node in shown {
+        table.row(row(node, details, surface));
+    }
+    let mut lines = vec![table.render(surface)];
+    if hidden > 0 {
+        lines.push(surface.paint(Tone::Dim, &format!("{} with nothing to do", count(hidden, "more node"))));
+    }
+    lines.join("\n")
 }
 
 /// The total time of each phase. None if there is only one, because it took as long as the run.
@@ -67,13 +86,16 @@ fn shown(summary: &Summary) -> (Vec<&NodeSummary>, usize) {
     (shown, hidden)
 }
 
-fn row(node: &NodeSummary, obstacles: &Obstacles, surface: &Surface) -> Vec<Cell> {
+fn row(node: &NodeSummary, Details { obstacles, incomplete, .. }: &Details, surface: &Surface) -> Vec<Cell> {
     let symbols = surface.symbols();
     let (sign, tone, outcome) = match node.outcome {
         Outcome::Ok => (symbols.done, Tone::Good, "nothing to do"),
         Outcome::Changed => (symbols.done, Tone::Good, "changed"),
         Outcome::Skipped => (symbols.skipped, Tone::Dim, "skipped"),
         Outcome::Stopped => (symbols.skipped, Tone::Warn, "stopped"),
+        Outcome::Failed { .. } if incomplete.contains(&node.node) => {
+            (symbols.skipped, Tone::Warn, "incomplete")
+        }
         Outcome::Failed { .. } => (symbols.failed, Tone::Bad, "failed"),
         Outcome::Unreachable { .. } => {
             (symbols.failed, Tone::Bad, obstacles.get(&node.node).map_or("unreachable", |it| it.label()))
@@ -91,7 +113,7 @@ fn row(node: &NodeSummary, obstacles: &Obstacles, surface: &Surface) -> Vec<Cell
     ]
 }
 
-fn verdict(summary: &Summary, obstacles: &Obstacles, surface: &Surface) -> String {
+fn verdict(summary: &Summary, Details { obstacles, incomplete, .. }: &Details, surface: &Surface) -> String {
     let changed: usize = summary.nodes.iter().map(|node| node.changed).sum();
     let number =
         |wanted: fn(&Outcome) -> bool| summary.nodes.iter().filter(|node| wanted(&node.outcome)).count();
@@ -104,8 +126,11 @@ fn verdict(summary: &Summary, obstacles: &Obstacles, surface: &Surface) -> Strin
         _ => (Tone::Bad, "Incomplete"),
     };
     let touched = summary.nodes.iter().filter(|node| node.changed > 0 && node.node.0 != CONTROLLER).count();
-    let mut line =
-        format!("{}: {} on {}", surface.paint(tone, word), count(changed, "change"), count(touched, "node"));
+    let mut line = format!("{}: {}", surface.paint(tone, word), changes(changed, touched));
+    let has_failed = |node: &&NodeSummary| {
+        matches!(node.outcome, Outcome::Failed { .. }) && !incomplete.contains(&node.node)
+    };
+    let failed = summary.nodes.iter().filter(has_failed).count();
     let is_blocked = |node: &&NodeSummary| {
         matches!(node.outcome, Outcome::Unreachable { .. }) && obstacles.contains_key(&node.node)
     };
@@ -178,7 +203,7 @@ mod tests {
     fn a_run_with_failures() {
         let summary = eventful_summary();
         insta::assert_snapshot!(
-            table(&summary, &[], &Obstacles::new(), &Surface::PLAIN).expect("something happened")
+            table(&summary, &Details::default(), &Surface::PLAIN).expect("something happened")
         );
         insta::assert_snapshot!(
             "the_failures_of_a_run",
@@ -196,12 +221,16 @@ mod tests {
         ];
         let summary = summary(0, nodes);
         insta::assert_snapshot!(
-            table(&summary, &[], &Obstacles::new(), &Surface::PLAIN).expect("something happened")
+            table(&summary, &Details::default(), &Surface::PLAIN).expect("something happened")
         );
         insta::assert_snapshot!(
             "a_run_that_went_well_ascii",
-            table(&summary, &[], &Obstacles::new(), &Surface { unicode: false, ..Surface::PLAIN })
-                .expect("something happened")
+            table(
+                &summary,
+                &Details::default(),
+                &Surface { unicode: false, verbose: true, ..Surface::PLAIN }
+            )
+            .expect("something happened")
         );
         assert!(failures(&summary, &Nodes::default(), &Surface::PLAIN).is_empty());
         assert_eq!(next(&summary, &Surface::PLAIN), None);
@@ -212,8 +241,7 @@ mod tests {
         assert_eq!(
             table(
                 &summary(0, vec![ended("n1", Outcome::Ok, 0, 0), ended("n2", Outcome::Skipped, 0, 0)]),
-                &[],
-                &Obstacles::new(),
+                &Details::default(),
                 &Surface::PLAIN
             ),
             None
@@ -221,8 +249,7 @@ mod tests {
         assert_eq!(
             table(
                 &summary(5, vec![ended("n4", Outcome::Unreachable { fault: no_route() }, 0, 0)]),
-                &[],
-                &Obstacles::new(),
+                &Details::default(),
                 &Surface::PLAIN
             ),
             None
@@ -234,7 +261,8 @@ mod tests {
         let mut all: Vec<_> = nodes(100).iter().map(|node| ended(&node.0, Outcome::Ok, 0, 0)).collect();
         all[6] = ended("n7", Outcome::Changed, 1, 250);
         insta::assert_snapshot!(
-            table(&summary(0, all), &[], &Obstacles::new(), &Surface::PLAIN).expect("something happened")
+            table(&summary(0, all), &Details::default(), &Surface { verbose: true, ..Surface::PLAIN })
+                .expect("something happened")
         );
     }
 

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{ClusterView, Finding, Severity};
+use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity};
 use skep_plan::plan::serve::UNIT;
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_stack::ledger::{ImageState, Ledger, Standing};
@@ -65,7 +65,8 @@ pub(super) fn of_serve(view: &ClusterView<'_>, ledger: &Ledger, now: Timestamp) 
     };
     let stopped = on.filter(is_stopped).map(|node| {
         let finding =
-            Finding::of(node, format!("`skep serve` does not run on {node}"), "`skep up` starts it");
+            Finding::of(node, format!("`skep serve` does not run on {node}"), "`skep up` starts it")
+                .cured_by(NextCommand::up("starts it"));
         (Subject::Node(node.clone()), finding)
     });
     let commit = ledger.commit.as_ref().filter(|commit| commit.tries_left == 0).and_then(|commit| {

@@ -39,7 +39,13 @@ if [ -s "$new/timer" ]; then
     systemctl enable --quiet skep-backup.timer skep-backup-again.timer
     systemctl restart skep-backup.timer skep-backup-again.timer
 else
-    for file in "$timer" "$again"; do [ ! -f "$file" ] || systemctl disable --quiet --no-reload --now "${file##*/}"; done
+    # Otherwise systemd warns of each file that has just changed.
+    systemctl daemon-reload
+    for file in "$timer" "$again"; do
+        [ -f "$file" ] || continue
+        systemctl stop "${file##*/}"
+        systemctl disable --quiet "${file##*/}"
+    done
     rm -f "$timer" "$again"
     systemctl daemon-reload
 fi

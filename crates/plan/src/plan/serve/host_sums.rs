@@ -33,6 +33,7 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         floating,
         firewall,
         hardware,
+        accepted: _,
         address_pool: _,
         subnet_size: _,
         task_history: _,

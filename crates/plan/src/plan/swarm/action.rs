@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use SwarmAction::*;
 use serde::{Deserialize, Serialize};
 use skep_agent::resource::Effect;
+use skep_base::words::count;
 use skep_inventory::model::{NodeName, Role};
 
 use super::SwarmReceipt;
@@ -212,7 +213,10 @@ impl SwarmAction {
             Undrain { .. } => "make available as before it was drained".to_owned(),
             PauseTasks => "stop the services of the swarm: drain all nodes".to_owned(),
             ResumeTasks { node_ids } => {
-                format!("start the services again: make {} nodes available as before", node_ids.len())
+                format!(
+                    "start the services again: make {} available as before",
+                    count(node_ids.len(), "node")
+                )
             }
             ReplaceTokens => "replace the join tokens".to_owned(),
             ReplaceRoot => {
@@ -310,7 +314,13 @@ impl SwarmAction {
             Drain { .. } | Undrain { .. } | PauseTasks | ResumeTasks { .. } | EndRestore { .. } => {
                 return None;
             }
-            ReplaceTokens | ReplaceRoot | SetLock { .. } | ReplaceUnlockKey => return None,
+            SetLock { on: true } => Err(Finding::warning("the swarm stays locked")
+                .remedy("`skep swarm lock --off` switches the lock off")),
+            SetLock { on: false } => Err(Finding::warning("the swarm stays unlocked")
+                .remedy("`skep swarm lock` locks it with a new key")),
+            ReplaceTokens | ReplaceRoot | ReplaceUnlockKey => {
+                Err(Finding::warning(format!("this step cannot be undone: {}", self.title())))
+            }
             Recover { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } | Readdress { .. } => {
                 return None;
             }

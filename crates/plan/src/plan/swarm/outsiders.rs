@@ -3,14 +3,16 @@
 //! Managers count in every quorum, so skep removes those that it added itself. Other members are only reported, because
 //! somebody else may need them.
 
+use skep_agent::backup::folders::labelled_volume;
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::{Inventory, Node, NodeName};
 
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager, kept, role_differs};
 use crate::cluster::quorum::Shift;
-use crate::cluster::{Finding, labelled_name};
+use crate::cluster::{ClusterView, Finding, Standing, labelled_name};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
+use crate::plan::{PhaseName, Plan, Step};
 
 /// Warns of members that are not in the inventory and stay in the swarm.
 pub fn warning(inventory: &Inventory, membership: &Membership, roster: &OurSwarm) -> Option<Finding> {
@@ -30,7 +32,8 @@ pub fn warning(inventory: &Inventory, membership: &Membership, roster: &OurSwarm
     };
     let message =
         format!("the swarm has members that are not in the inventory: {}{counted}", list.join(", "));
-    (!stay.is_empty()).then(|| Finding::new(&[], message, "add them to the inventory"))
+    (!stay.is_empty())
+        .then(|| Finding::new(&[], message, "add them to the inventory").standing(Standing::OtherMembers))
 }
 
 impl Planner<'_> {
@@ -62,6 +65,23 @@ impl Planner<'_> {
         }
         Ok(SwarmAction::Remove { node_id: record.id.clone(), name: name.0, labels: kept(record).0 })
     }
+}
+
+/// Removes the workers that only a restored backup knows: skep has added them, and they are down and not in the inventory. A
+/// record with the label of a volume stays, because it says where those data were.
+pub fn after_restore(view: &ClusterView<'_>) -> Plan {
+    let membership = view.membership();
+    let Some(roster) = &membership.ours else { return Plan::default() };
+    let has_no_data = |record: &&SwarmNode| record.labels.keys().all(|key| labelled_volume(key).is_none());
+    let dead = strangers(membership, roster).filter(|record| record.state == "down" && !is_manager(record));
+    let steps = dead.filter(has_no_data).filter_map(|record| {
+        let name = labelled_name(record)?.clone();
+        Some(Step::swarm(
+            &roster.via,
+            SwarmAction::Remove { node_id: record.id.clone(), name, labels: kept(record).0 },
+        ))
+    });
+    Plan::of(PhaseName::Swarm, steps.collect())
 }
 
 /// The members that are not in the inventory.

@@ -14,7 +14,7 @@ use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::quorum::{Managers, check_inventory};
-use crate::cluster::{ClusterView, Finding, disk, leaderless};
+use crate::cluster::{ClusterView, Finding, disk, leaderless, restoring};
 use crate::plan::Step;
 use crate::plan::swarm::parity::Parity;
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal};
@@ -214,7 +214,10 @@ impl<'a> Planner<'a> {
     fn converge(&mut self, roster: &OurSwarm) {
         let (before, newcomers) = (self.managers, self.newcomers());
         self.plan.problems.extend(refusal::stuck(self.membership).chain(refusal::unplaced(self.membership)));
-        self.plan.warnings.extend(outsiders::warning(self.view.inventory, self.membership, roster));
+        // The end of a restore removes the members that only the backup knows.
+        if restoring::backup_time(self.view).is_none() {
+            self.plan.warnings.extend(outsiders::warning(self.view.inventory, self.membership, roster));
+        }
         self.options(roster);
         self.finish_joins();
         self.plan.warnings.extend(refusal::none_to_lose(before));

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_agent::resource::{Change, Receipt, disk};
 use skep_inventory::model::NodeName;
 
+use super::PastAction;
 use crate::cluster::membership::NodeStanding;
 use crate::cluster::{ClusterView, Finding};
 use crate::plan::undo::PastRun;
@@ -77,19 +78,31 @@ impl<'a> HostUndo<'a> {
 
     fn warn(&mut self, node: &NodeName, message: String) {
         let help = format!("`skep runs show {} -v` shows what the run did", self.past_run.run);
-        self.warnings.push(Finding::of(node, format!("{node}: {message}"), help));
+        self.warnings.push(Finding::of_subject(&node.0, message, help).about([node.clone()]));
     }
 
     /// What cannot be undone.
     pub(super) fn problems(&self) -> Vec<Finding> {
-        let held = self.held.iter().map(|(node, what)| Finding::of(node, format!(
+        let held = self.held.iter().map(|(node, what)| {
+            let message = format!(
                 "{node} is in a swarm, so its engine and what the engine needs stay: {}",
                 what.join(", ")
-            ), format!(
-                "to undo this too, first undo the run in which {node} joined (`skep runs`); then run `skep undo {}` again",
-                self.past_run.run
-            )));
+            );
+            Finding::of(node, message, self.way_out_of_the_swarm(node))
+        });
         held.chain(self.failed.iter().cloned()).collect()
+    }
+
+    fn way_out_of_the_swarm(&self, node: &NodeName) -> String {
+        let mut own_steps = self.past_run.list.iter().filter(|done| done.node == *node);
+        let has_joined = own_steps
+            .any(|done| matches!(&done.what, PastAction::Swarm(action, _) if action.makes_a_member()));
+        let first = if has_joined {
+            format!("fix what keeps {node} from leaving the swarm")
+        } else {
+            format!("undo the run in which {node} joined (`skep runs`)")
+        };
+        format!("to undo this too, first {first}; then run `skep undo {}` again", self.past_run.run)
     }
 
     /// If an engine is removed first, the later change of its options needs no restart.

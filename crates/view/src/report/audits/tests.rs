@@ -79,14 +79,18 @@ fn the_quiet_are_told_errors_alone() {
 }
 
 #[test]
-fn an_audit_that_found_nothing_says_so_in_one_line() {
+fn an_audit_that_found_nothing_has_only_its_headline_and_its_table() {
     let mut calm = sample();
     calm.verdicts.retain(|verdict| verdict.severity == Severity::Ok);
     calm.unreachable.clear();
     calm.reach = None;
-    assert_eq!(text(&calm, None, &Surface::PLAIN), "audit of home  ·  nothing is wrong  ·  22 checks passed");
+    let shown = text(&calm, None, &Surface::PLAIN);
+    let (headline, table) = shown.split_once("\n\n").unwrap();
+    assert_eq!(headline, "audit of home  ·  nothing is wrong  ·  22 checks passed");
+    assert_eq!(table.lines().count(), 1 + calm.nodes.len());
     calm.verdicts.clear();
-    assert!(text(&calm, None, &Surface::PLAIN).ends_with("0 checks passed"));
+    let shown = text(&calm, None, &Surface::PLAIN);
+    assert!(shown.contains("0 checks passed") && !shown.contains("ready"), "{shown}");
 }
 
 #[test]

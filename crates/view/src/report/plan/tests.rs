@@ -1,8 +1,12 @@
-use skep_agent::resource::Effect;
-use skep_agent::resource::TextChange;
+use skep_agent::resource::{Change, Description, Effect, TextChange, dropin, packages};
+use skep_plan::plan::{Origin, PhaseName, Plan, Step};
 
+use super::groups::{TurnRows, groups};
+use super::rows::Row;
+use super::steps::Section;
 use super::*;
 use crate::report::samples::{finding, node_names, nodes, swarm_plan};
+use crate::report::seen::Goal;
 
 const COLOURED: Surface = Surface { colour: true, width: Some(80), ..Surface::PLAIN };
 
@@ -16,14 +20,21 @@ fn line(title: &str) -> Description {
 }
 
 fn section(name: PhaseName, rows: &[(&str, Description)]) -> Section {
-    let row = |(node, what): &(&str, Description)| Row {
-        stands_alone: false,
-        node: (*node).into(),
-        what: what.clone(),
-        origin: vec![],
-        later: None,
-    };
-    Section { name, rows: rows.iter().map(row).collect() }
+    let rows = rows.iter().map(|(node, what)| Row::new((*node).into(), what.clone())).collect();
+    Section { heading: name.to_string(), groups: groups(vec![TurnRows::Together(rows)]) }
+}
+
+fn render(sections: &[Section], nodes: &Nodes, surface: &Surface) -> String {
+    let columns = Columns::of(sections.iter(), &nodes.all, surface);
+    Vec::from_iter(sections.iter().flat_map(|section| columns.lines(section))).join("\n")
+}
+
+fn plan(plan: &Plan, nodes: &Nodes, surface: &Surface) -> String {
+    PlanText::of(plan.clone()).whole(nodes, surface)
+}
+
+fn one_change(change: Change) -> Plan {
+    Plan::of(PhaseName::Engine, vec![Step::change(&"n1".into(), change)])
 }
 
 fn silent() -> Plan {
@@ -76,22 +87,22 @@ fn three_nodes() -> Vec<Section> {
 
 #[test]
 fn what_nodes_share_is_said_once() {
-    insta::assert_snapshot!(render(&three_nodes(), &silent(), &all(3), &Surface::PLAIN));
+    insta::assert_snapshot!(render(&three_nodes(), &all(3), &Surface::PLAIN));
 }
 
 #[test]
 fn colours_show_what_disrupts_and_what_changes() {
-    let text = render(&three_nodes(), &silent(), &all(3), &COLOURED);
+    let text = render(&three_nodes(), &all(3), &COLOURED);
     insta::assert_snapshot!(text.replace('\u{1b}', "^"));
     assert_eq!(
         anstream::adapter::strip_str(&text).to_string(),
-        render(&three_nodes(), &silent(), &all(3), &Surface { colour: false, ..COLOURED })
+        render(&three_nodes(), &all(3), &Surface { colour: false, ..COLOURED })
     );
 }
 
 #[test]
 fn what_is_only_known_later_is_said_so() {
-    insta::assert_snapshot!(plan(&swarm_plan(), &all(3), &Surface::PLAIN));
+    insta::assert_snapshot!(plan(&swarm_plan(), &all(3), &Surface { verbose: true, ..Surface::PLAIN }));
 }
 
 #[test]
@@ -111,7 +122,7 @@ fn an_empty_plan_says_that_all_that_was_seen_is_well() {
 fn an_undo_with_nothing_to_do_does_not_speak_of_the_inventory() {
     let mut nodes = all(2);
     nodes.goal = Goal::Undo;
-    let said = "Nothing to do: that run left nothing on 2 nodes that skep can undo.";
+    let said = "Nothing to do: skep can undo nothing of that run on 2 nodes.";
     assert_eq!(plan(&silent(), &nodes, &Surface::PLAIN), said);
 }
 
@@ -123,18 +134,22 @@ fn remarks_stand_at_the_end_the_worst_last() {
         refusals: vec![finding(&["n2"], "is in the foreign swarm abc", "run `docker swarm leave` there")],
         ..silent()
     };
-    insta::assert_snapshot!(render(&three_nodes()[..1], &said, &all(3), &Surface::PLAIN));
+    insta::assert_snapshot!(plan(&said, &all(3), &Surface::PLAIN));
 }
 
 #[test]
 fn problems_are_counted_in_the_last_line() {
-    let said = Plan { problems: vec![finding(&["n3"], "no NFS", "")], ..silent() };
-    let last = |sections: &[Section]| {
-        let text = render(sections, &said, &all(3), &Surface::PLAIN);
+    let last = |steps: Plan| {
+        let text =
+            plan(&Plan { problems: vec![finding(&["n3"], "no NFS", "")], ..steps }, &all(3), &Surface::PLAIN);
         text.lines().last().unwrap_or_default().to_owned()
     };
-    assert_eq!(last(&[]), "Nothing can be done; 1 error cannot be resolved by skep.");
-    assert_eq!(last(&three_nodes()[..1]), "Plan: 4 changes on 3 nodes; 1 error cannot be resolved by skep.");
+    assert_eq!(last(silent()), "Nothing can be done; 1 error cannot be resolved by skep.");
+    let restart = one_change(Change::Daemon(skep_agent::resource::daemon::Change::restart()));
+    assert_eq!(
+        last(restart),
+        "Plan: 1 change on 1 node; on n1: restarts docker, and every container on the host with it; 1 error cannot be resolved by skep."
+    );
 }
 
 #[test]
@@ -145,13 +160,12 @@ fn a_hundred_nodes_and_long_texts_stay_readable() {
     );
     let everywhere: Vec<_> = all.iter().map(|node| (node.0.as_str(), long.clone())).collect();
     let mut some = vec![];
-    for node in all.iter().step_by(7).chain(&all[50..80]) {
+    for node in all[..50].iter().step_by(7).chain(&all[50..80]) {
         some.push((node.0.as_str(), Description { effect: Effect::RestartsEngine, ..long.clone() }));
     }
     let sections = [section(PhaseName::Packages, &everywhere), section(PhaseName::Engine, &some)];
     insta::assert_snapshot!(render(
         &sections,
-        &silent(),
         &Nodes::of(&all, 0),
         &Surface { width: Some(80), ..Surface::PLAIN }
     ));
@@ -161,29 +175,44 @@ fn a_hundred_nodes_and_long_texts_stay_readable() {
 fn names_of_any_alphabet_keep_the_columns() {
     let rows = [("küche", line("install docker.io")), ("日本", line("install nfs-common"))];
     let nodes = Nodes::of(&node_names(&["küche", "日本"]), 0);
-    insta::assert_snapshot!(render(
-        &[section(PhaseName::Packages, &rows)],
-        &silent(),
-        &nodes,
-        &Surface::PLAIN
-    ));
+    insta::assert_snapshot!(render(&[section(PhaseName::Packages, &rows)], &nodes, &Surface::PLAIN));
 }
 
 #[test]
 fn no_text_of_a_host_steers_the_terminal() {
     let evil = Description { effect: Effect::Stops("\u{1b}[2Jx".into()), ..line("write \u{9b}31m\r\u{7}it") };
-    let text =
-        render(&[section(PhaseName::Kernel, &[("n\u{1b}c1", evil)])], &silent(), &all(1), &Surface::PLAIN);
+    let text = render(&[section(PhaseName::Kernel, &[("n\u{1b}c1", evil)])], &all(1), &Surface::PLAIN);
     assert!(!text.contains(|c: char| c.is_control() && c != '\n'), "{text:?}");
 }
 
 #[test]
-fn the_steps_of_a_move_keep_their_order() {
-    use skep_plan::plan::backup::BackupAction::{AwaitStop, Check, RemoveCopy};
-    let (wait, remove) = (AwaitStop { volumes: Vec::new() }, RemoveCopy { volume: "db".to_owned() });
-    let actions = [("n1", wait.clone()), ("n1", remove), ("n2", wait), ("n1", Check), ("n2", Check)];
-    let steps = actions.map(|(node, action)| Step { node: node.into(), action: Action::Backup(action) });
-    let sections = sections(&Plan::of(PhaseName::Backup, steps.into()));
-    let sizes: Vec<_> = groups(&sections[0].rows, &[]).iter().map(|group| group.nodes.len()).collect();
-    assert_eq!(sizes, [1, 1, 1, 2]);
+fn a_text_is_shown_if_it_is_the_users_or_overwrites_a_change() {
+    let shows = |before: Option<&str>, template: &str| {
+        let file = TextChange::between("/etc/x.conf", before, Some("kept\nnew\n"));
+        let mut plan =
+            one_change(Change::Dropin(dropin::Change { unit: "x".to_owned(), file, restart: false }));
+        plan.origins.push(Origin {
+            node: "n1".into(),
+            path: "/etc/x.conf".into(),
+            lines: vec![template.to_owned()],
+        });
+        let text = PlanText { own_texts: ["by skep\n".to_owned()].into(), ..PlanText::of(plan) };
+        text.whole(&all(1), &Surface::PLAIN).contains("+new")
+    };
+    for before in [None, Some("kept\n"), Some("by skep\n")] {
+        assert!(!shows(before, "x.j2:1"), "{before:?}");
+    }
+    assert!(shows(Some("by skep\nby hand\n"), "x.j2:1"));
+    assert!(shows(None, "templates/x.j2:1"));
+}
+
+#[test]
+fn many_packages_are_counted() {
+    let install = ["apparmor", "docker.io", "git", "iptables", "restic"].map(str::to_owned).into();
+    let steps = one_change(Change::Packages(packages::Change { install, ..Default::default() }));
+    assert!(
+        plan(&steps, &all(1), &Surface::PLAIN)
+            .starts_with("engine  n1  install docker.io and 4 more packages\n")
+    );
+    assert!(plan(&steps, &all(1), &Surface { verbose: true, ..Surface::PLAIN }).contains("iptables, restic"));
 }

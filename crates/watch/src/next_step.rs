@@ -1,0 +1,139 @@
+//! The one thing to do next: what an earlier command has left open comes first, then the first error, then what is owed.
+
+use std::fmt;
+
+use skep_base::words::list;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::cluster::revisions::Revisions;
+use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity, restoring, volume_labels};
+use skep_plan::plan::shutdown;
+use skep_stack::ledger::{Ledger, Standing};
+
+use crate::Look;
+
+/// What the user should do next.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NextStep {
+    /// Another run is at work.
+    Wait,
+    /// These nodes do not answer.
+    SwitchOn(Vec<NodeName>),
+    /// Run this command.
+    Run(NextCommand),
+    /// No single command helps.
+    FollowHelp,
+    /// The repository of `skep serve` lacks changes of the user's files.
+    Commit,
+    /// It lacks commits.
+    Push,
+    /// The checkout lacks commits.
+    Pull,
+}
+
+/// How the user's checkout stands to the repository that `skep serve` follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Checkout {
+    /// There is no such repository, or the inventory is not in a checkout.
+    None,
+    /// Nothing differs.
+    Pushed,
+    /// Files have changed since its last commit.
+    Uncommitted,
+    /// It has more commits.
+    Ahead,
+    /// It lacks the commit that was deployed.
+    Behind,
+}
+
+impl NextStep {
+    /// None if nothing has to be done.
+    pub fn of(
+        view: &ClusterView<'_>,
+        look: &Look,
+        ledger: Option<&Ledger>,
+        checkout: Checkout,
+    ) -> Option<Self> {
+        if !look.busy.nodes.is_empty() {
+            return Some(Self::Wait);
+        }
+        if let Some(command) = left_open(view) {
+            return Some(Self::Run(command));
+        }
+        let is_off =
+            |node: &&NodeName| !view.hosts.contains_key(*node) && !view.obstacles.contains_key(*node);
+        let off = Vec::from_iter(view.chosen().map(|node| &node.name).filter(is_off).cloned());
+        if !off.is_empty() {
+            return Some(Self::SwitchOn(off));
+        }
+        let findings = || look.shown().map(|problem| &problem.finding);
+        if let Some(error) = findings().find(|finding| finding.severity == Severity::Error) {
+            return Some(command_of(error).or_else(|| join(view)).map_or(Self::FollowHelp, Self::Run));
+        }
+        owed(view, ledger, checkout).or_else(|| findings().find_map(command_of).map(Self::Run))
+    }
+}
+
+/// The command without which no other one comes to its end.
+pub fn left_open(view: &ClusterView<'_>) -> Option<NextCommand> {
+    if view.membership().standings.values().any(|standing| *standing == NodeStanding::Locked) {
+        return Some(NextCommand::Unlock);
+    }
+    if restoring::unfinished(view).is_some() {
+        return Some(NextCommand::up("finishes the restore"));
+    }
+    if shutdown::not_started(view).is_some() {
+        return Some(NextCommand::Start);
+    }
+    volume_labels::unfinished(view).first().and_then(command_of)
+}
+
+fn command_of(finding: &Finding) -> Option<NextCommand> {
+    finding.next.as_deref().cloned()
+}
+
+/// `skep up` for hosts that are in no swarm. With a backup and no swarm, only the user knows whether to restore it.
+fn join(view: &ClusterView<'_>) -> Option<NextCommand> {
+    let membership = view.membership();
+    let mut outside = membership.standings.values().map(|standing| *standing == NodeStanding::Outside);
+    let may_join = match membership.ours {
+        Some(_) => outside.any(|is_outside| is_outside),
+        None => view.history.backup.is_none() && outside.all(|is_outside| is_outside),
+    };
+    may_join.then(|| NextCommand::up("lets the nodes join"))
+}
+
+fn owed(view: &ClusterView<'_>, ledger: Option<&Ledger>, checkout: Checkout) -> Option<NextStep> {
+    let mut parts = ledger.iter().flat_map(|ledger| &ledger.commit).flat_map(|commit| commit.waiting_parts());
+    let up = NextStep::Run(NextCommand::up("applies the inventory"));
+    match checkout {
+        Checkout::Behind => Some(NextStep::Pull),
+        Checkout::Uncommitted => Some(NextStep::Commit),
+        Checkout::Ahead => Some(NextStep::Push),
+        Checkout::Pushed => parts.any(|(_, standing)| standing == Standing::Waiting).then_some(up),
+        Checkout::None => is_edited(view).then_some(up),
+    }
+}
+
+/// Whether the inventory is newer than the one of the last `skep up`.
+fn is_edited(view: &ClusterView<'_>) -> bool {
+    let Some((roster, file)) = view.membership().ours.as_ref().zip(view.history.file.as_ref()) else {
+        return false;
+    };
+    let revisions = Revisions::of(&roster.cluster);
+    revisions.list.first().is_some_and(|last| last.file.sum != file.sum && last.file.saved <= file.saved)
+}
+
+impl fmt::Display for NextStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Wait => write!(f, "wait for the run of skep that is at work"),
+            Self::SwitchOn(nodes) => write!(f, "check the power and the network of {}", list(nodes)),
+            Self::Run(command) => write!(f, "skep {}", command.arguments()),
+            Self::FollowHelp => write!(f, "follow the help of the first error"),
+            Self::Commit => write!(f, "git commit -a"),
+            Self::Push => write!(f, "git push"),
+            Self::Pull => write!(f, "git pull"),
+        }
+    }
+}
