@@ -18,8 +18,15 @@ const PAGE: &str = include_str!("../../docs/first-hour.md");
 pub(crate) const NODE: &str = "n1";
 
 /// How each question of the page ends, and what the user types.
-const ANSWERS: [(&str, &str); 4] =
-    [("[y/N] ", "y"), ("passphrase): ", ""), ("passphrase again: ", ""), ("asks for it): ", "1234")];
+const ANSWERS: [(&str, &str); 7] = [
+    ("[y/N] ", "y"),
+    ("passphrase): ", ""),
+    ("passphrase again: ", ""),
+    ("asks for it): ", "1234"),
+    ("password: ", "open barley"),
+    ("confirm: ", "open barley"),
+    ("for user 'me':", "open barley"),
+];
 
 pub(crate) fn spec() -> Spec {
     Spec { nodes: 1, packages: &["busybox-static", "curl", "docker-registry", "python3"], ..Spec::default() }
