@@ -1,4 +1,4 @@
-//! `docs/one-board.md`, with an outage of the first board while it is alone, and another among three managers.
+//! `docs/one-board.md`, with an outage of the first board at each size of the swarm.
 
 use std::fs;
 use std::time::Duration;
@@ -22,11 +22,16 @@ pub(super) fn follow_guide() {
     power_cut(bench, &[first]);
     wait_for_page(bench, first, "n1");
 
-    let notes = notes_container(bench);
     outputs.extend(laptop.follow_page(&page, "Add a second board"));
     assert_eq!(bench.members(first), ["n1 Ready Leader", "n2 Ready"]);
     wait_for_page(bench, second, "n2");
+    bench.on(first, "systemctl stop docker.socket docker");
+    wait_for_page(bench, second, "n2");
+    bench.on(first, "systemctl start docker");
+    wait_for_page(bench, first, "n1");
 
+    // The worker has not found its manager in the overlay networks yet.
+    let notes = notes_container(bench);
     outputs.extend(laptop.follow_page(&page, "Add a third board"));
     assert_eq!(bench.members(first), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
     assert_eq!(notes_container(bench), notes, "joins and promotions restart no task");

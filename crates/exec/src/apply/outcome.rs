@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, OnceLock};
 
 use skep_agent::host::Fault;
-use skep_agent::resource::Progress;
+use skep_agent::resource::{Change, Progress};
 use skep_base::words::list;
 use skep_gate::{Comparison, Difference, Expectations, Moment, Promises};
 use skep_inventory::model::NodeName;
@@ -44,6 +44,11 @@ impl Baseline {
         let is_new = |action: &SwarmAction| action.makes_a_member() || action.adds_manager();
         if restarts_engine(action) || action.of_swarm().is_some_and(is_new) {
             locked(&self.untried).insert(node.clone());
+        }
+        // A purged node has left the swarm, and a question would send the agent there again.
+        if matches!(action, Action::Change(Change::Footprint(_))) {
+            locked(&self.restarted).remove(node);
+            locked(&self.untried).remove(node);
         }
     }
 

@@ -36,7 +36,7 @@ impl Executor<'_> {
         senders: &BTreeSet<NodeName>,
         members: &BTreeSet<NodeName>,
         known: &BTreeSet<Path>,
-        limit: Duration,
+        mut limit: Duration,
     ) -> BTreeSet<Path> {
         let begun = Instant::now();
         while members.len() > 1 && !self.stop.is_asked() {
@@ -50,7 +50,15 @@ impl Executor<'_> {
                 // The other paths of both ends show which of them is cut off.
                 let ends = blocked.iter().flat_map(Path::ends).cloned().collect();
                 let all = &self.try_paths(&ends, members).await.blocked - known;
-                return if all.is_disjoint(&blocked) { BTreeSet::new() } else { all };
+                if all.is_disjoint(&blocked) {
+                    break;
+                }
+                // If older members miss each other too, their only manager may have restarted just before this run.
+                let is_among_others = |path: &Path| path.ends().iter().all(|end| !senders.contains(end));
+                if limit == AFTER_A_RESTART || !all.iter().any(is_among_others) {
+                    return all;
+                }
+                limit = AFTER_A_RESTART;
             }
             pause(begun).await;
         }

@@ -35,9 +35,20 @@ impl Executor<'_> {
         self.await_reboot(session, &change.boot_id).await?;
         if change.engine {
             self.swarm.await_engine(node).await;
-            self.await_member(node, member.as_deref()).await?;
+            self.await_rebooted_member(node, member.as_deref()).await?;
         }
         Ok(Receipt::Reboot(change.clone()))
+    }
+
+    /// The managers may keep a member as down although its engine has come back. It gets no tasks then, and its containers
+    /// have only just started, so a restart of that engine costs little.
+    async fn await_rebooted_member(&self, node: &NodeName, member: Option<&str>) -> Result<(), Fault> {
+        let Err(fault) = self.await_member(node, member).await else { return Ok(()) };
+        let is_active = self.in_the_swarm([node.clone()].into()).await.contains(node);
+        match member {
+            Some(id) if is_active && !self.stop.is_asked() => Box::pin(self.restart_engine(node, id)).await,
+            _ => Err(fault),
+        }
     }
 
     /// Waits until the host reports a boot ID other than `before`.
