@@ -16,7 +16,7 @@ pub(crate) mod end;
 pub(crate) mod execute;
 pub(crate) mod exit;
 pub(crate) mod failure;
-mod file_warnings;
+pub(crate) mod file_warnings;
 mod first_login;
 mod fleet;
 pub(crate) mod floating;

@@ -20,9 +20,9 @@ use crate::run::probes;
 
 use crate::run::end::End;
 use crate::run::failure::Failure;
-use crate::run::inputs::{WholeInventory, choices};
+use crate::run::inputs::{WholeInventory, choices, read_chosen};
 use crate::run::options::Common;
-use crate::run::{Run, exit};
+use crate::run::{Run, exit, file_warnings};
 
 #[derive(Debug, Args)]
 pub(super) struct Audit {
@@ -59,7 +59,8 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     if let Some(sought) = &command.explain {
         return explain::run(common, sought.as_deref());
     }
-    let inventory = WholeInventory::load(common).await?;
+    let loaded = read_chosen(common)?;
+    let inventory = WholeInventory::of(common, loaded.inventory).await?;
     // Report problems with the files before connecting to any host.
     let files = files::AuditFiles::of(command, &inventory.name)?;
     let choices = choices(common, &Default::default());
@@ -88,6 +89,7 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     };
     let end = End { unreachable, accounts: &Accounts::new(), findings: &[], code: Some(code) };
     let code = run.finish(&end);
+    file_warnings::print_briefly(common, &loaded.warnings);
     kept.map(|lines| {
         lines.iter().for_each(|line| common.printer().note(line));
         code

@@ -56,6 +56,10 @@ pub(crate) async fn save(
     let path = output.unwrap_or_else(|| notes::default_name(&inventory.name));
     let lookalike = output::check(&path)?;
     let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
+    let common = &common.with_one_plan();
+    if let Some(dialogue) = common.open_dialogue() {
+        dialogue.foresee(Vec::from_iter(later::second_copy(&inventory)));
+    }
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmBackup, &[]).await?;
     let plan = |view: &ClusterView<'_>| {
         let mut plan = rescue::backup(view);

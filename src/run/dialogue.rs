@@ -117,3 +117,49 @@ impl fmt::Debug for Dialogue {
         f.debug_struct("Dialogue").finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use skep_plan::plan::swarm::SwarmAction;
+    use skep_plan::plan::{PhaseName, Plan, Step};
+    use skep_view::report::{Reporter, Status};
+
+    use super::*;
+
+    struct Silent;
+
+    impl Reporter for Silent {
+        fn event(&mut self, _: &Event) {}
+
+        fn status(&mut self, _: &Status) {}
+
+        fn audit(&mut self, _: &skep_audit::Report, _: Option<&skep_audit::Changes>) {}
+    }
+
+    fn restart(node: &str) -> Plan {
+        let action = SwarmAction::RestartEngine { node_id: node.to_owned() };
+        Plan::of(PhaseName::Swarm, vec![Step::swarm(&node.into(), action)])
+    }
+
+    /// The first question shows the restarts of n1 and n2. Returns the nodes that got a question, and those that may restart.
+    fn restarts(answer: bool) -> (Vec<&'static str>, Vec<&'static str>) {
+        let dialogue = Dialogue { reporter: SharedReporter::new(Box::new(Silent)), state: Arc::default() };
+        dialogue.foresee(vec![restart("n2").into()]);
+        let mut asked = Vec::new();
+        let mut allowed = vec!["n1", "n2", "n3"];
+        allowed.retain(|node| {
+            dialogue.note(&Event::Planned { plan: restart(node) });
+            dialogue.allows(|| {
+                asked.push(*node);
+                answer
+            })
+        });
+        (asked, allowed)
+    }
+
+    #[test]
+    fn a_yes_holds_for_what_was_shown_and_a_no_for_everything() {
+        assert_eq!(restarts(true), (vec!["n1", "n3"], vec!["n1", "n2", "n3"]));
+        assert_eq!(restarts(false), (vec!["n1"], vec![]));
+    }
+}

@@ -57,11 +57,12 @@ pub(crate) fn load_without_files(common: &Common) -> Result<Inventory, Failure> 
 
 /// Reads the inventory of `--inventory` without its other files, and prints what is wrong with it.
 pub(crate) fn read_and_warn(common: &Common) -> Result<Inventory, Failure> {
-    let Loaded { inventory, warnings, .. } =
-        read(&common.inventory).map_err(|wrong| failure(common, &wrong))?;
+    let Loaded { inventory, warnings, .. } = read_chosen(common)?;
     let printer = common.printer();
     if file_warnings::wait_for_plan(common) {
         common.cue(Cue::Warn(warnings.iter().map(file_warnings::finding).collect()));
+    } else if common.caller != Caller::User {
+        file_warnings::print_briefly(common, &warnings);
     } else {
         printer.note(&warnings.render(printer.stderr().colour));
     }
@@ -70,7 +71,12 @@ pub(crate) fn read_and_warn(common: &Common) -> Result<Inventory, Failure> {
 
 /// The same without the warnings, if the command reads the inventory again.
 pub(crate) fn read_quietly(common: &Common) -> Result<Inventory, Failure> {
-    Ok(read(&common.inventory).map_err(|wrong| failure(common, &wrong))?.inventory)
+    Ok(read_chosen(common)?.inventory)
+}
+
+/// The same for a command that prints the warnings itself.
+pub(crate) fn read_chosen(common: &Common) -> Result<Loaded, Failure> {
+    read(&common.inventory).map_err(|wrong| failure(common, &wrong))
 }
 
 fn failure(common: &Common, diagnostics: &Diagnostics) -> Failure {

@@ -2,12 +2,15 @@
 //!
 //! A deployment does that too, but it knows only the files of this computer, and not every run has one.
 
+use std::collections::BTreeSet;
+
 use skep_agent::resource::{Change, tree};
 use skep_docker::{Service, SwarmSnapshot};
 use skep_event::Command;
+use skep_event::part::Part;
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::stack::change::StackExecutor;
-use skep_gate::{Origin, StackChange};
+use skep_gate::{Decision, Origin, StackChange};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::{Action, Plan};
@@ -65,20 +68,14 @@ pub(super) async fn restart_stale(flow: &mut Workflow<'_>) {
         return;
     }
     let Some((manager, swarm)) = read_swarm(flow).await else { return };
-    let is_stale = |service: &&Service| {
-        swarm.tasks_of(service).any(|task| task.should_run() && stale.contains(task.id()))
-    };
-    let services: Vec<_> = swarm.services.iter().filter(is_stale).collect();
+    let services = services_with(&stale, &swarm);
     if services.is_empty() {
         return;
     }
     // After a deployment that has failed or was declined, the new files may not fit the old service.
     if flow.code.is_none() {
-        let files = on_nodes(flow);
-        let next = services.iter().map(|service| (*service, restarted(service.spec(), files)));
-        let change = StackChange::replace(next, &swarm);
         let connections = flow.connections();
-        let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
+        let decision = plan_restarts(flow, &manager, &swarm, &services).await;
         let replace = async |executor: &StackExecutor<'_>| executor.replace(None).await;
         if let Some(change) = flow.agree_on_services("Restart this with its changed files?", decision)
             && execute::with_images(connections, &manager, &change, START_LIMIT, replace).await
@@ -87,6 +84,42 @@ pub(super) async fn restart_stale(flow: &mut Workflow<'_>) {
         }
     }
     flow.differences.extend(services.into_iter().map(|service| not_restarted(service).into()));
+}
+
+/// The restarts that will follow a plan, so that its question can be about them too.
+pub(super) async fn foreseen_restarts(flow: &Workflow<'_>, plan: &Plan) -> Option<Part> {
+    flow.run.common.open_dialogue()?;
+    let changes = changes(flow, plan);
+    if changes.is_empty() {
+        return None;
+    }
+    let manager = manager::of(&flow.run, &flow.fleet)?;
+    let swarm = manager.snapshot().await.ok()?;
+    let stale = changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)).collect();
+    let services = services_with(&stale, &swarm);
+    if services.is_empty() {
+        return None;
+    }
+    Some(plan_restarts(flow, &manager, &swarm, &services).await.plan().planned.shown.clone().into())
+}
+
+fn services_with<'s>(tasks: &BTreeSet<String>, swarm: &'s SwarmSnapshot) -> Vec<&'s Service> {
+    let has_one = |service: &&Service| {
+        swarm.tasks_of(service).any(|task| task.should_run() && tasks.contains(task.id()))
+    };
+    swarm.services.iter().filter(has_one).collect()
+}
+
+async fn plan_restarts(
+    flow: &Workflow<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+    services: &[&Service],
+) -> Decision<StackChange> {
+    let files = on_nodes(flow);
+    let next = services.iter().map(|service| (*service, restarted(service.spec(), files)));
+    let change = StackChange::replace(next, swarm);
+    gate::for_services(flow.connections(), manager, swarm, &change, Origin::Swarm).await
 }
 
 fn on_nodes<'f>(flow: &'f Workflow<'_>) -> OnNodes<'f> {

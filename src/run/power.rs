@@ -48,7 +48,7 @@ pub(crate) async fn shut_down(common: &Common) -> Result<u8, Failure> {
 /// Waits for the nodes to boot, unlocks managers, and starts the services again.
 pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
     let has_own_limit = common.wait.is_some();
-    let common = &Common { wait: common.wait.or(Some(LATE)), ..common.clone() };
+    let common = &Common { wait: common.wait.or(Some(LATE)), ..common.with_one_plan() };
     let inventory = load_without_files(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::Start, &[]).await?;
     if !has_own_limit {

@@ -6,6 +6,7 @@ use skep_exec::apply::{Record, find, former_names, list, state_dir};
 use skep_inventory::model::Inventory;
 use skep_plan::cluster::{Finding, Holdings};
 use skep_plan::plan::undo::{self, PastRun};
+use skep_view::report::Cue;
 
 use crate::run::execute;
 use crate::run::failure::Failure;
@@ -27,6 +28,12 @@ pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> 
             .printer()
             .note("the images that this run has brought to nodes stay; `skep image ls` lists them");
     }
+    if has_changed_services(&record) {
+        common
+            .printer()
+            .note("the changes of services in this run stay; `skep stack rollback` undoes a deployment");
+    }
+    let common = &common.with_one_plan();
     let past_run = record.past_run();
     let run = Run::undoing(common, &inventory, &past_run, !plan_only)?;
     let mut flow = Workflow::open(run, !plan_only).await?;
@@ -46,10 +53,20 @@ async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool)
     let decision =
         gate::for_hosts(flow.connections(), undo::make(past_run, &flow.view(), held.unwrap_or_default()))
             .await;
+    let restarts = Box::pin(placed::foreseen_restarts(flow, decision.plan())).await;
     if plan_only {
         flow.show(decision.plan());
+        if let Some(restarts) = restarts {
+            flow.run.common.cue(Cue::Foresee(restarts));
+        }
+        flow.run.common.cue(Cue::Present);
         flow.code.get_or_insert(if flow.fleet.unreachable.is_empty() { exit::OK } else { exit::UNREACHABLE });
-    } else if let Some(plan) = flow.agree("Put this back?", decision) {
+        return Ok(());
+    }
+    if let Some(dialogue) = flow.run.common.open_dialogue() {
+        dialogue.foresee(Vec::from_iter(restarts));
+    }
+    if let Some(plan) = flow.agree("Put this back?", decision) {
         execute::steps(flow, &plan).await;
         settle::verify(flow, |flow| left(flow, past_run)).await;
         if !plan.is_empty() {
@@ -80,8 +97,7 @@ fn sought(common: &Common, name: &str) -> Result<Record, Failure> {
         if record.changes() > 0 {
             return Ok(record);
         }
-        if record.events.iter().any(|event| matches!(event, Event::StackPlanned { plan } if !plan.is_empty()))
-        {
+        if has_changed_services(&record) {
             common.printer().note(&format!(
                 "`last` skips the run {id}, which is only about stacks; `skep stack rollback` undoes a deployment"
             ));
@@ -125,4 +141,8 @@ fn left(flow: &Workflow<'_>, past_run: &PastRun) -> Differences {
         lasting: [plan.problems, plan.refusals].concat(),
         aside: Vec::new(),
     }
+}
+
+fn has_changed_services(record: &Record) -> bool {
+    record.events.iter().any(|event| matches!(event, Event::StackPlanned { plan } if !plan.is_empty()))
 }

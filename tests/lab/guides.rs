@@ -1,5 +1,8 @@
 //! The example that opens each guide, on the boards of the first hour.
 
+mod https;
+mod one_board;
+
 use std::fs;
 
 use skep::lab::Spec;
@@ -13,6 +16,8 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("the_guides_show_what_skep_prints", guides),
         ("the_guide_for_a_docker_host_shows_what_skep_prints", docker_host),
+        ("an_application_gets_https_as_its_guide_says", https::follow_guide),
+        ("one_board_grows_to_three_as_its_guide_says", one_board::follow_guide),
     ]
 }
 

@@ -68,7 +68,7 @@ fn devices() {
     let bench = &bench;
     let stacks = plug_in(bench);
     inventory(bench, &NODES, "", stacks);
-    skep(bench, "up").exits(0).says("list the device under `devices` of its node");
+    skep(bench, "up").exits(0).prints("list the device under `devices` of its node");
     opened(bench, "n1", "app", "end");
 
     let started = || bench.on("n1", "systemctl show -P ActiveEnterTimestampMonotonic docker");

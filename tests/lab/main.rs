@@ -65,6 +65,7 @@ mod truthful;
 mod undo;
 mod volumes;
 mod watch;
+mod whole_output;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -99,6 +100,7 @@ fn main() -> ExitCode {
         bare::trials(),
         first_hour::trials(),
         guides::trials(),
+        whole_output::trials(),
         journey::trials(),
         lifecycle::trials(),
         leaving::trials(),

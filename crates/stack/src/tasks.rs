@@ -31,7 +31,11 @@ pub fn cause(task: &Task) -> String {
 /// What to do about a message of an engine or a program, if skep knows it.
 pub fn hint(message: &str) -> Option<&'static str> {
     const NO_NFS: &str = "the node's kernel lacks this file system; `skep audit` names the module";
-    const HINTS: [(&str, &str); 4] = [
+    const HINTS: [(&str, &str); 5] = [
+        (
+            "vxlan interface: file exists",
+            "the node has kept an old interface of this network; `skep node reboot NODE` removes it",
+        ),
         (
             "port is already allocated",
             "another container has the port; if `docker ps` shows none, `skep up` frees it",
@@ -85,6 +89,7 @@ mod tests {
                 "the node's kernel",
             ),
             ("failed to resolve reference \"r/t:9\": r/t:9: not found", "check its name"),
+            ("error creating vxlan interface: file exists", "`skep node reboot NODE`"),
             ("unknown filesystem type 'nfs4'", "the node's kernel"),
             ("task: non-zero exit (137): dockerexec: unhealthy container", "its health check failed"),
         ] {

@@ -9,6 +9,7 @@ mod cue;
 mod diff;
 mod ending;
 mod errors;
+mod excerpts;
 mod html;
 mod interruptions;
 mod json;

@@ -7,7 +7,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::revisions::Revisions;
 use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity, restoring, volume_labels};
-use skep_plan::plan::shutdown;
+use skep_plan::plan::{self, PhaseName, shutdown};
 use skep_stack::ledger::{Ledger, Standing};
 
 use crate::Look;
@@ -38,6 +38,8 @@ pub enum Checkout {
     None,
     /// Nothing differs.
     Pushed,
+    /// The repository has its commits, but `skep serve` has not taken them yet.
+    NotPolled,
     /// Files have changed since its last commit.
     Uncommitted,
     /// It has more commits.
@@ -104,15 +106,24 @@ fn join(view: &ClusterView<'_>) -> Option<NextCommand> {
 }
 
 fn owed(view: &ClusterView<'_>, ledger: Option<&Ledger>, checkout: Checkout) -> Option<NextStep> {
-    let mut parts = ledger.iter().flat_map(|ledger| &ledger.commit).flat_map(|commit| commit.waiting_parts());
-    let up = NextStep::Run(NextCommand::up("applies the inventory"));
-    match checkout {
-        Checkout::Behind => Some(NextStep::Pull),
-        Checkout::Uncommitted => Some(NextStep::Commit),
-        Checkout::Ahead => Some(NextStep::Push),
-        Checkout::Pushed => parts.any(|(_, standing)| standing == Standing::Waiting).then_some(up),
-        Checkout::None => is_edited(view).then_some(up),
-    }
+    let parts = ledger.iter().flat_map(|ledger| &ledger.commit).flat_map(|commit| commit.waiting_parts());
+    let standings = Vec::from_iter(parts.map(|(_, standing)| standing));
+    let needs_up = match checkout {
+        Checkout::Behind => return Some(NextStep::Pull),
+        Checkout::Uncommitted => return Some(NextStep::Commit),
+        Checkout::Ahead => return Some(NextStep::Push),
+        Checkout::NotPolled if !standings.is_empty() => return Some(NextStep::Run(NextCommand::ServeNow)),
+        Checkout::NotPolled | Checkout::Pushed => standings.contains(&Standing::Waiting),
+        Checkout::None => is_edited(view),
+    };
+    (needs_up || has_missed_steps(view)).then(|| NextStep::Run(NextCommand::up("applies the inventory")))
+}
+
+/// A node that was off has missed the last `skep up`. The other phases need files and secrets, which a status does not read.
+fn has_missed_steps(view: &ClusterView<'_>) -> bool {
+    const PHASES: [PhaseName; 4] =
+        [PhaseName::Packages, PhaseName::Firewall, PhaseName::Engine, PhaseName::Labels];
+    plan::make(view).steps().any(|(phase, step)| PHASES.contains(&phase) && !step.action.is_hook())
 }
 
 /// Whether the inventory is newer than the one of the last `skep up`.

@@ -1,9 +1,18 @@
-//! The later parts of a restore or a recovery, as its one plan shows them. They can only be planned once the swarm runs.
+//! The later parts of a backup, a restore or a recovery of the swarm, as its one plan shows them.
 
 use skep_base::words::list;
 use skep_event::part::{Intention, Part};
 use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::plan::Action;
 use skep_plan::plan::PhaseName::{Backup, Firewall, Floating, Labels, Serve, Swarm};
+use skep_plan::plan::backup::BackupAction;
+
+/// With `backup`, the file also goes to the backups of the volumes.
+pub(super) fn second_copy(inventory: &Inventory) -> Option<Part> {
+    inventory.backup.as_ref()?;
+    let title = Action::Backup(BackupAction::KeepSwarm).describe().title;
+    Some(Part::Intended(Intention { phases: vec![Backup], ..Intention::new("backup", Vec::new(), title) }))
+}
 
 /// The start of the swarm. `backup` has its time and its node, if it can be read before the machines are set up.
 pub(super) fn revival(backup: Option<(&str, NodeName)>) -> Part {

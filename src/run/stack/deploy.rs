@@ -76,7 +76,8 @@ impl<'a> Prepared<'a> {
                 Default::default()
             }
         };
-        let if_changed = served::is_served(connections.run, &wanted.name).then(served::about_change);
+        let if_changed =
+            served::is_served(connections.run, &wanted.name).then(|| served::about_change(&wanted.name));
         let notes =
             logins.warnings().into_iter().chain(served::about_untracked(connections.run, read)).collect();
         let facts =

@@ -10,7 +10,7 @@ use skep_base::words::list;
 use skep_exec::apply::ledger;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::Inventory;
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{Cause, Finding, Severity};
 use skep_plan::plan::{Plan, serve};
 use skep_stack::convert::{Content, Stack};
 use skep_stack::load::Project;
@@ -76,7 +76,12 @@ pub(crate) fn checkout(run: &Run<'_>, deployed: Option<&str>) -> Checkout {
     }
     let mut unpushed = vec!["rev-list", "-1", "HEAD", "--not", "--remotes", "--end-of-options"];
     unpushed.extend(deployed);
-    if prints(&unpushed) { Checkout::Ahead } else { Checkout::Pushed }
+    if prints(&unpushed) {
+        return Checkout::Ahead;
+    }
+    let is_newer =
+        deployed.is_some_and(|id| prints(&["rev-list", "-1", "HEAD", "--not", "--end-of-options", id]));
+    if is_newer { Checkout::NotPolled } else { Checkout::Pushed }
 }
 
 /// Whether the checkout has a commit, or its branch has had it. `git pull` does not undo an amend or a rebase.
@@ -164,7 +169,9 @@ pub(crate) fn refuse_commands(stack: &Stack) -> Result<(), Failure> {
 }
 
 /// The warning for a plan that changes a stack of `skep serve`.
-pub(super) fn about_change() -> Finding {
-    Finding::warning("`skep serve` looks after this stack, and reports what differs from its last commit")
-        .remedy("commit and push your changes")
+pub(super) fn about_change(stack: &str) -> Finding {
+    let statement = "`skep serve` reports what differs from its last commit";
+    Finding::of_subject(stack, statement, "commit and push your changes, unless you have done that")
+        .counted_as(Severity::Warning)
+        .caused_by(Cause::Reminder)
 }

@@ -21,7 +21,7 @@ pub(super) fn run() {
     write("two");
     skep(bench, "up").exits(0);
     assert_eq!([in_task(), tasks()], ["two", "2"]);
-    skep(bench, "undo last").exits(0);
+    skep(bench, "undo last").exits(0).prints("; 1 service to change.").never("Plan for web");
     assert_eq!(in_task(), "one");
     // So a run that is killed after it has placed the file leaves the restart to the next one.
     skep(bench, "stack diff web --exit-code").exits(3);

@@ -33,7 +33,7 @@ pub(super) fn the_users_computer_is_a_node(house: &House) {
     on("n1", "up --yes").exits(0);
     assert_eq!(["n1", "n2"].map(|node| house.bench.on(node, "cat /srv/site/index")), ["local"; 2]);
     on("n1", "status").exits(0).prints("leader n1");
-    let audit = on("n1", "audit").prints("sudo asks pi for a password");
+    let audit = on("n1", "audit -v").prints("sudo asks pi for a password");
     assert!([0, 4].contains(&audit.code), "{audit:?}");
     house.bench.on("n1", "printf 'from here' >/home/pi/greeting");
     on("n1", "stack deploy web --yes").exits(0);

@@ -220,7 +220,11 @@ fn a_revert_is_deployed(house: &House) {
         house.skep("serve now").exits(0);
     }
     house.write("greeting", "three\n");
-    house.skep("stack diff web").prints("-one").never("-two").prints("`skep serve` looks after this stack");
+    house
+        .skep("stack diff web")
+        .prints("-one")
+        .never("-two")
+        .prints("web: `skep serve` reports what differs");
     git(house, "checkout greeting");
 }
 

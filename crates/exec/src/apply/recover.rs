@@ -157,7 +157,7 @@ impl Executor<'_> {
         tokio::select! {
             back = session.back() => back,
             () = self.stop.asked() => Err(Fault::new(session.node(), "stopped while the connection was lost")
-                .help("the agent there finishes its current step; run `skep up` again to continue")),
+                .help("the agent there finishes its current step; run the same command again to continue")),
         }
     }
 

@@ -75,6 +75,7 @@ fn step(holder: &LockOwner) -> Option<&str> {
 /// The fault if another run is active on a node, and what to do about it.
 pub fn busy(node: &NodeName, holder: &LockOwner) -> Fault {
     let LockOwner { who, host, reason, since, .. } = holder;
+    let since = since.parse().map_or(since.clone(), |time: jiff::Timestamp| format!("{time:.0}"));
     let at_work = format!("`{reason}` of {who}@{host} has been at work there since {since}");
     if holder.finishing {
         let step = step(holder).unwrap_or("its current step");

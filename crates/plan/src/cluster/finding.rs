@@ -57,6 +57,8 @@ pub enum NextCommand {
     Restart(String),
     /// `skep swarm unlock`.
     Unlock,
+    /// `skep serve now`.
+    ServeNow,
     /// The move or restore of a volume that was interrupted, without the word `skep`.
     Finish(String),
 }
@@ -75,6 +77,7 @@ impl NextCommand {
             Self::Activate(node) => format!("node activate {node}"),
             Self::Restart(service) => format!("stack restart {service}"),
             Self::Unlock => "swarm unlock".to_owned(),
+            Self::ServeNow => "serve now".to_owned(),
             Self::Finish(arguments) => arguments.clone(),
         }
     }

@@ -10,6 +10,12 @@ pub enum Cause {
     Style,
     /// It is so whatever the plan does.
     Standing(Standing),
+    /// The other steps can only be planned after these.
+    MoreLater,
+    /// The user may owe a commit.
+    Reminder,
+    /// An engine gets no answer from a registry.
+    Registry,
     /// Only people need to know it.
     #[default]
     Other,

@@ -138,8 +138,7 @@ fn more_later(steps: &[(PhaseName, Step)]) -> Finding {
     Finding::new(
         &nodes,
         format!("skep plans the other steps after the repair of {}", list(&nodes)),
-        "`skep up --repair-clones` then shows the other steps and asks again; addresses from DHCP may \
-               change at the next boot",
+        "addresses from DHCP may change at the next boot",
     )
 }
 

@@ -21,7 +21,7 @@ pub(super) use members::Members;
 
 use super::{Phase, PhaseName, Step, floating, own_units};
 use crate::cluster::data_path::GOSSIP;
-use crate::cluster::{ClusterView, Finding, Host, PORT, advertise};
+use crate::cluster::{ClusterView, Finding, Host, NextCommand, PORT, advertise};
 
 /// The name of its unit.
 pub const NAME: &str = "skep-firewall";
@@ -197,7 +197,10 @@ pub fn after_removal(view: &ClusterView<'_>, leaving: &[NodeName]) -> Phase<Vec<
 /// None unless a node has the firewall, and that does not run. This needs no inventory.
 pub fn stopped(node: &NodeName, host: &Host) -> Option<Finding> {
     let message = format!("the firewall of {node} is off, so its ports are open to the whole network");
-    host.facts.surroundings.firewall_is_off.then(|| Finding::of(node, message, "run `skep up`"))
+    host.facts
+        .surroundings
+        .firewall_is_off
+        .then(|| Finding::of(node, message, "run `skep up`").cured_by(NextCommand::up("starts it")))
 }
 
 /// The nodes that do not have the firewall of the inventory now. None if there are none.
@@ -225,5 +228,6 @@ pub fn outdated(view: &ClusterView<'_>) -> Option<Finding> {
         "the firewall of {} is off, is not enabled, or has other rules than the inventory",
         list(&nodes)
     );
-    (!nodes.is_empty()).then(|| Finding::new(&nodes, message, "run `skep up`"))
+    (!nodes.is_empty())
+        .then(|| Finding::new(&nodes, message, "run `skep up`").cured_by(NextCommand::up("sets it up")))
 }

@@ -14,7 +14,7 @@ use skep_inventory::SecretSource;
 use skep_inventory::model::{Login, Node, NodeName};
 
 use crate::cluster::membership::NodeStanding;
-use crate::cluster::{ClusterView, Finding, Host};
+use crate::cluster::{Cause, ClusterView, Finding, Host};
 use crate::plan::{Action, PhaseName, Plan, Step};
 
 pub(super) use presets::{preset_passwords, replace_preset_passwords};
@@ -183,7 +183,7 @@ pub fn first_logins(view: &ClusterView<'_>) -> Plan {
 pub(super) fn more_later(steps: &[Step]) -> Finding {
     let nodes: Vec<NodeName> = steps.iter().map(|step| step.node.clone()).collect();
     let message = format!("skep plans the other steps after the first login to {}", list(&nodes));
-    Finding::new(&nodes, message, "`skep up` then shows the other steps and asks again")
+    Finding::new(&nodes, message, "it then shows them, and asks again").caused_by(Cause::MoreLater)
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use skep_inventory::model::{Inventory, Node, NodeName};
 use super::templates::Texts;
 use super::{Phase, PhaseName, Step};
 use crate::cluster::floating::REFUSED_HELP;
-use crate::cluster::{ClusterView, Finding, Host, advertise};
+use crate::cluster::{ClusterView, Finding, Host, NextCommand, advertise};
 
 /// The configuration of the user's own keepalived.
 pub(super) const USERS_FILE: &str = "/etc/keepalived/keepalived.conf";
@@ -187,5 +187,6 @@ pub fn outdated(view: &ClusterView<'_>) -> Option<Finding> {
         "skep's keepalived on {} is off, is not enabled, or has outdated addresses or checks",
         skep_base::words::list(&nodes)
     );
-    (!nodes.is_empty()).then(|| Finding::new(&nodes, message, "run `skep up`"))
+    (!nodes.is_empty())
+        .then(|| Finding::new(&nodes, message, "run `skep up`").cured_by(NextCommand::up("sets it up")))
 }

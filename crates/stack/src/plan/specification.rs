@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use skep_base::fetch::engine_help;
 use skep_docker::{ConfigKind, Spec};
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{Cause, Finding};
 
 use super::{ImageSource, Images, Resolved, Versions};
 use crate::convert::Service;
@@ -59,7 +59,9 @@ fn image(
                 None => "each node looks for the image itself, and nodes may find different versions",
             };
             let statement = format!("cannot look up the image `{}`, so {effect}: {why}", service.image);
-            warnings.push(Finding::of_service(&service.name, statement, engine_help(why)));
+            warnings.push(
+                Finding::of_service(&service.name, statement, engine_help(why)).caused_by(Cause::Registry),
+            );
             (kept.map_or_else(|| image.familiar(), str::to_owned), runs_on())
         }
         None => match runs.filter(|_| same_name) {

@@ -32,6 +32,8 @@ pub(super) struct Ending {
     /// The nodes on which a plan has said that something cannot be done.
     incomplete: BTreeSet<NodeName>,
     failed: BTreeSet<NodeName>,
+    /// The stacks whose plans had something to do.
+    stacks: BTreeSet<String>,
 }
 
 impl Ending {
@@ -40,6 +42,7 @@ impl Ending {
             Event::Planned { plan } => {
                 self.incomplete.extend(plan.problems.iter().flat_map(|it| it.nodes.clone()))
             }
+            Event::StackPlanned { plan } if !plan.is_empty() => drop(self.stacks.insert(plan.stack.clone())),
             Event::StepFailed { node, .. } => drop(self.failed.insert(node.clone())),
             Event::PhaseDone { phase, ms } => self.phases.push((*phase, *ms)),
             _ => {}
@@ -68,7 +71,9 @@ impl Ending {
         }
         let incomplete = &self.incomplete - &self.failed;
         let details = Details { phases: self.phases, obstacles: nodes.obstacles.clone(), incomplete };
-        let table = summary::table(&summary, &details, printer.stdout());
+        let deployed = if nodes.plan_is_result { 0 } else { self.stacks.len() };
+        let table = summary::table(&summary, &details, printer.stdout())
+            .or_else(|| summary::of_stacks(&summary, deployed, printer.stdout()));
         lines.extend(table.map(|table| Line::Out(format!("\n{table}"))));
         lines.extend(self.remark.map(Line::Out));
         let failures = summary::failures(&summary, nodes, printer.stderr());

@@ -11,7 +11,6 @@ use skep_agent::resource::Progress;
 use skep_base::words::count;
 use skep_event::Event;
 use skep_inventory::model::NodeName;
-use skep_plan::plan::CONTROLLER;
 use skep_stack::image::Image;
 
 use self::state::{State, transferred};
@@ -81,7 +80,8 @@ impl Board {
             }
             Event::Planned { plan } => {
                 for (_, step) in plan.steps() {
-                    if step.node.0 == CONTROLLER && self.node(&step.node).is_none() {
+                    // This computer has no line at first, and a deployment takes the lines of all nodes away.
+                    if self.node(&step.node).is_none() {
                         self.nodes.push(NodeLine { state: State::Done, ..NodeLine::new(step.node.clone()) });
                     }
                     self.node(&step.node).into_iter().for_each(|node| node.await_step());

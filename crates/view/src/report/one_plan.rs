@@ -32,6 +32,8 @@ struct Shown {
     /// The phases for which an intention has stood.
     phases: BTreeSet<PhaseName>,
     stacks: BTreeSet<String>,
+    /// The nodes that get volumes. A plan cannot know them before the swarm exists.
+    pins: BTreeSet<(String, String)>,
     warnings: BTreeSet<String>,
     /// Whether any part had something to do, or an error.
     has_work: bool,
@@ -44,7 +46,8 @@ impl OnePlan {
         if self.waiting.is_empty() {
             return String::new();
         }
-        self.take_text(surface).whole(nodes, surface)
+        let gap = if self.shown.has_work { "\n" } else { "" };
+        gap.to_owned() + &self.take_text(surface).whole(nodes, surface)
     }
 
     /// What the user has not seen of the waiting parts, before their work begins.
@@ -106,7 +109,10 @@ impl Shown {
                 self.steps.extend(plan.steps().map(|(_, step)| identity(step)));
             }
             Part::Stack(plan) if stack::is_idle(plan) => {}
-            Part::Stack(plan) => drop(self.stacks.insert(plan.stack.clone())),
+            Part::Stack(plan) => {
+                self.stacks.insert(plan.stack.clone());
+                self.pins.extend(plan.labels.iter().map(|label| (label.node.clone(), label.volume.clone())));
+            }
             Part::Intended(intention) => {
                 self.phases.extend(&intention.phases);
                 self.stacks.extend(intention.stacks.clone());
@@ -125,7 +131,10 @@ impl Shown {
                 }
             }
             Part::Stack(plan) if self.stacks.contains(&plan.stack) || stack::is_idle(plan) => {
-                **plan = StackPlan { warnings: take(&mut plan.warnings), ..StackPlan::of(&plan.stack) };
+                let mut labels = take(&mut plan.labels);
+                labels.retain(|label| !self.pins.contains(&(label.node.clone(), label.volume.clone())));
+                **plan =
+                    StackPlan { labels, warnings: take(&mut plan.warnings), ..StackPlan::of(&plan.stack) };
             }
             Part::Stack(_) | Part::Intended(_) => {}
         }
@@ -163,23 +172,35 @@ fn warnings_of(part: &mut Part) -> Option<&mut Vec<Finding>> {
 fn take_open_findings(parts: &mut [Part]) -> Vec<(String, Finding)> {
     let mut open = Vec::new();
     let mut hosts_change = false;
+    let mut engines_change = false;
     let mut stacks_change = false;
     for part in parts {
         let Part::Stack(plan) = part else {
             hosts_change |= part.has_steps();
+            engines_change |= may_open_registries(part);
             continue;
         };
         let mut found = Vec::new();
         if hosts_change || stacks_change {
             found.append(&mut plan.problems);
         }
-        if hosts_change {
-            found.extend(plan.warnings.extract_if(.., |it| it.cause == Cause::Other && it.service.is_some()));
-        }
+        found.extend(plan.warnings.extract_if(.., |warning| match warning.cause {
+            Cause::Other | Cause::WaitsForData => hosts_change && warning.service.is_some(),
+            Cause::Registry => engines_change,
+            _ => false,
+        }));
         stacks_change |= !plan.is_empty() && plan.problems.is_empty();
         open.extend(found.into_iter().map(|finding| (plan.stack.clone(), finding)));
     }
     open
+}
+
+/// Options, proxies and certificates of engines decide which registries they reach.
+fn may_open_registries(part: &Part) -> bool {
+    let Part::Hosts(plan) = part else { return false };
+    plan.steps().any(|(phase, step)| {
+        matches!(phase, PhaseName::Packages | PhaseName::Engine) && step.action.of_swarm().is_none()
+    })
 }
 
 #[cfg(test)]
@@ -246,5 +267,25 @@ mod tests {
             "Nothing to do: 3 nodes are as the inventory wants."
         );
         assert_eq!(idle().conclude(false, &three(), PLAIN), "");
+    }
+
+    #[test]
+    fn a_silent_registry_is_named_once_if_no_engine_changes() {
+        let silent = Finding::of_service("web_app", "no registry", "").caused_by(Cause::Registry);
+        let stack = StackPlan { warnings: vec![silent], ..new_stack() };
+        let mut hosts = swarm_plan();
+        hosts.phases.retain(|phase| phase.name == PhaseName::Swarm);
+        assert!(!hosts.is_empty());
+        let mut plan = gathered(vec![hosts.into(), stack.clone().into()]);
+        assert!(plan.present(&three(), PLAIN).contains("warning: web_app: no registry"));
+        plan.waiting = vec![stack.into()];
+        assert_eq!(plan.supplement(&three(), PLAIN), "");
+    }
+
+    #[test]
+    fn a_plan_says_that_its_stacks_wait_for_the_errors_of_hosts() {
+        let hosts = Plan { problems: vec![Finding::error("no NFS")], ..swarm_plan() };
+        let text = gathered(vec![hosts.into(), new_stack().into()]).present(&three(), PLAIN);
+        assert!(text.ends_with("; the stacks wait until no error is left."), "{text}");
     }
 }

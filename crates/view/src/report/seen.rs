@@ -25,6 +25,8 @@ pub(super) struct Nodes {
     is_at_errors: bool,
     /// The nodes whose failed connection a finding has shown.
     pub(super) shown: BTreeSet<NodeName>,
+    /// The errors that the check after the run has shown.
+    differences: Vec<Finding>,
 }
 
 /// What a run brings about.
@@ -75,6 +77,7 @@ impl Nodes {
             Event::Planned { plan } => {
                 self.is_at_errors = !plan.refusals.is_empty() || !plan.problems.is_empty()
             }
+            Event::Verified { findings } => self.differences.extend_from_slice(findings),
             Event::StepStarted { .. } => self.is_at_errors = false,
             _ => {}
         }
@@ -85,6 +88,13 @@ impl Nodes {
             findings.iter().any(|it| it.nodes.contains(node) && it.message.contains(&fault.to_string()))
         };
         self.shown = self.unreachable.iter().filter(is_shown).map(|(node, _)| node.clone()).collect();
+    }
+
+    /// Whether the fault of a node only repeats a finding.
+    pub(super) fn has_shown(&self, node: &NodeName, fault: &Fault) -> bool {
+        let is_same =
+            |finding: &Finding| finding.nodes.contains(node) && finding.message.ends_with(&fault.cause);
+        self.shown.contains(node) || self.differences.iter().any(is_same)
     }
 
     /// The failed connections that are shown before the plan, because its errors may follow from them.

@@ -17,6 +17,7 @@ use skep_stack::removals::{Removal, RemovalKind};
 
 use super::diff;
 use super::errors::{Level, findings};
+use super::excerpts::excerpts;
 use super::surface::{Surface, Tone};
 use super::text::{clean, duration, pad};
 
@@ -142,7 +143,10 @@ fn service_lines(service: &ServicePlan, surface: &Surface) -> Vec<String> {
 fn change_line(change: &Change, width: usize, surface: &Surface) -> String {
     let value = |tone, sign: &str, text: &str| surface.paint(tone, &format!("{sign}{}", short(&clean(text))));
     let values = match (&change.before, &change.after) {
-        (Some(before), Some(after)) => value(Tone::Bad, "", before) + " → " + &value(Tone::Good, "", after),
+        (Some(before), Some(after)) => {
+            let [before, after] = excerpts(before, after, surface);
+            value(Tone::Bad, "", &before) + " → " + &value(Tone::Good, "", &after)
+        }
         (None, Some(after)) => value(Tone::Good, "+ ", after),
         (Some(before), None) => value(Tone::Bad, "- ", before),
         (None, None) => String::new(),

@@ -12,7 +12,7 @@ use skep_base::words::{count, needed, size};
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::Obstacle;
 use skep_plan::cluster::health::{Health, Missing, NodeHealth, NodeRef};
-use skep_plan::cluster::{Finding, NODE_LABEL, NextCommand};
+use skep_plan::cluster::{Finding, NODE_LABEL, NextCommand, own_labels};
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_watch::usage::{NodeUsage, Portion};
 use skep_watch::{Look, ProblemKind, Subject};
@@ -308,12 +308,12 @@ impl From<Condition> for Tone {
     }
 }
 
-/// The labels of a node, without those that repeat its name and its devices.
+/// The labels of a node, without those that repeat its name, its other labels and its devices.
 fn labels(node: &NodeHealth) -> String {
-    let own = node
-        .labels
-        .iter()
-        .filter(|(key, _)| *key != NODE_LABEL && !key.starts_with(skep_inventory::hardware::LABEL));
+    let own = node.labels.iter().filter(|(key, _)| {
+        ![NODE_LABEL, own_labels::LABEL].contains(&key.as_str())
+            && !key.starts_with(skep_inventory::hardware::LABEL)
+    });
     own.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
 }
 

@@ -6,10 +6,10 @@ use skep_agent::host::Fault;
 use skep_base::words::count;
 use skep_event::{NodeSummary, Outcome, Summary};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::Obstacles;
+use skep_plan::cluster::{Finding, Obstacles};
 use skep_plan::plan::{CONTROLLER, PhaseName};
 
-use super::errors::{Level, fault_as};
+use super::errors::{Level, fault_as, finding};
 use super::plan::changes;
 use super::seen::Nodes;
 use super::surface::{Surface, Tone};
@@ -46,6 +46,15 @@ pub(super) fn table(summary: &Summary, details: &Details, surface: &Surface) -> 
         lines.extend(times(&details.phases).map(|times| surface.paint(Tone::Dim, &times)));
     }
     Some(lines.join("\n"))
+}
+
+/// The line for a run on hosts that has changed only stacks. A command for one stack has no nodes, and ends with its services.
+pub(super) fn of_stacks(summary: &Summary, stacks: usize, surface: &Surface) -> Option<String> {
+    if stacks == 0 || summary.exit_code != 0 || summary.nodes.is_empty() {
+        return None;
+    }
+    let done = surface.paint(Tone::Good, "Done");
+    Some(format!("{done}: {} changed, in {}.", count(stacks, "stack"), duration(summary.ms)))
 }
 
 fn nodes_table(summary: &Summary, details: &Details, surface: &Surface) -> String {
@@ -156,7 +165,7 @@ pub(super) fn failures(summary: &Summary, nodes: &Nodes, surface: &Surface) -> V
     let level = if summary.exit_code == 0 { Level::Warning } else { Level::Error };
     fold(
         level,
-        faults.filter(|(node, fault)| shown.get(node) != Some(fault) && !nodes.shown.contains(node)),
+        faults.filter(|(node, fault)| shown.get(node) != Some(fault) && !nodes.has_shown(node, fault)),
         surface,
     )
 }
@@ -174,12 +183,24 @@ fn fold<'a>(
 ) -> Vec<String> {
     let mut folded: Vec<(&Fault, Vec<NodeName>)> = vec![];
     for (node, fault) in faults {
-        match folded.iter_mut().find(|(known, _)| *known == fault) {
+        match folded.iter_mut().find(|(known, nodes)| words(known, &nodes[0]) == words(fault, node)) {
             Some((_, nodes)) => nodes.push(node.clone()),
             None => folded.push((fault, vec![node.clone()])),
         }
     }
-    folded.into_iter().map(|(why, nodes)| fault_as(level, &nodes, why, surface)).collect()
+    let block = |(fault, nodes): (&Fault, Vec<NodeName>)| {
+        if nodes.len() > 1 && fault.what == nodes[0].0 {
+            let help = fault.help.as_deref().unwrap_or_default();
+            return finding(level, &Finding::new(&nodes, &fault.cause, help), surface);
+        }
+        fault_as(level, &nodes, fault, surface)
+    };
+    folded.into_iter().map(block).collect()
+}
+
+/// What a fault says besides the name of its node.
+fn words<'f>(fault: &'f Fault, node: &NodeName) -> [Option<&'f String>; 3] {
+    [(fault.what != node.0).then_some(&fault.what), Some(&fault.cause), fault.help.as_ref()]
 }
 
 /// The commands to run next. None if nothing is left to do.
@@ -286,5 +307,13 @@ mod tests {
         assert_eq!(times(&several).as_deref(), Some("packages 1m 01s, engine 1.2s, swarm 0.4s"));
         assert_eq!(times(&[(Swarm, 900), (Swarm, 100)]), None);
         assert_eq!(times(&[]), None);
+    }
+
+    #[test]
+    fn the_same_cause_on_several_nodes_is_one_error() {
+        let faults =
+            ["n1", "n2"].map(|node| (NodeName::from(node), Fault::new(node, "it is busy").help("wait")));
+        let blocks = fold(Level::Error, faults.iter().map(|(node, fault)| (node, fault)), &Surface::PLAIN);
+        assert_eq!(blocks, ["error: n1 n2: it is busy\n  help: wait"]);
     }
 }

@@ -19,15 +19,16 @@ pub(super) fn blocks(warnings: &[Finding], surface: &Surface) -> Vec<String> {
     if surface.verbose {
         return findings(Level::Warning, &warnings, surface);
     }
-    let note = standing_note(&warnings, surface);
+    let mut notes = Vec::from_iter(standing_conditions(&warnings));
+    notes.extend(warnings.extract_if(.., |it| it.cause == Cause::MoreLater).map(|it| it.message));
     warnings.retain(|warning| !matches!(warning.cause, Cause::Style | Cause::Standing(_)));
     let statements = groups(warnings, statement).into_iter().map(|same| with_all_subjects(&same)).collect();
     let kinds = Vec::from_iter(groups(statements, kind).iter().map(|same| as_list(same, surface)));
-    note.into_iter().chain(findings(Level::Warning, &kinds, surface)).collect()
+    notes.iter().map(|text| note(text, surface)).chain(findings(Level::Warning, &kinds, surface)).collect()
 }
 
 /// One line for all lasting conditions.
-fn standing_note(warnings: &[Finding], surface: &Surface) -> Option<String> {
+fn standing_conditions(warnings: &[Finding]) -> Option<String> {
     let conditions = grouped(warnings.iter().filter_map(|warning| match warning.cause {
         Cause::Standing(condition) => Some((condition, warning.nodes.clone())),
         _ => None,
@@ -37,9 +38,12 @@ fn standing_note(warnings: &[Finding], surface: &Surface) -> Option<String> {
     }
     let summaries =
         Vec::from_iter(conditions.iter().map(|(condition, nodes)| condition.summary(&nodes.concat())));
-    let text = clean(&format!("{}; see `skep audit`", summaries.join("; ")));
-    let lines = wrapped(&text, surface.width.map(|width| width.saturating_sub("note: ".len())));
-    Some(format!("{} {}", surface.paint(Tone::Dim, "note:"), commands(&lines.join("\n      "), surface)))
+    Some(format!("{}; see `skep audit`", summaries.join("; ")))
+}
+
+fn note(text: &str, surface: &Surface) -> String {
+    let lines = wrapped(&clean(text), surface.width.map(|width| width.saturating_sub("note: ".len())));
+    format!("{} {}", surface.paint(Tone::Dim, "note:"), commands(&lines.join("\n      "), surface))
 }
 
 /// The findings with the same key, in the order of the first ones.
@@ -79,7 +83,7 @@ fn as_list(same: &[Finding], surface: &Surface) -> Finding {
     if helps.len() > HELPS {
         helps = vec![format!("for the first, {}", helps[0]), "`-v` shows the help for each".to_owned()];
     }
-    Finding::new(&[], messages.join("\n"), helps.join("\n"))
+    Finding::new(&[], messages.join("\nalso: "), helps.join("\n"))
 }
 
 fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
@@ -118,7 +122,7 @@ mod tests {
         let wanted = [
             "note: the swarm has only 1 manager; the kernel of a, b and c lacks CONFIG_IP_VS; see `skep audit`",
             "warning: a.yml:3, b.yml:3 and c.yml:3: `ipc` has no effect",
-            "warning: a_db: `a_rows` stays\n  b_db: `b_rows` stays\n  c_db: `c_rows` stays\n  \
+            "warning: a_db: `a_rows` stays\n  also: b_db: `b_rows` stays\n  also: c_db: `c_rows` stays\n  \
              help: for the first, pin a_db\n        `-v` shows the help for each",
         ];
         assert_eq!(blocks(&of_three_stacks(), &Surface::PLAIN), wanted);
@@ -127,5 +131,11 @@ mod tests {
     #[test]
     fn verbose_keeps_each_warning() {
         assert_eq!(blocks(&of_three_stacks(), &Surface { verbose: true, ..Surface::PLAIN }).len(), 13);
+    }
+
+    #[test]
+    fn a_plan_that_is_not_complete_is_no_reason_for_a_warning() {
+        let later = Finding::new(&[], "more follows", "wait").caused_by(Cause::MoreLater);
+        assert_eq!(blocks(&[later], &Surface::PLAIN), ["note: more follows"]);
     }
 }

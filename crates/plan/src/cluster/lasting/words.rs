@@ -25,9 +25,7 @@ impl Lasting {
             Self::PluginSetting(plugin, name) => {
                 (format!("the setting {name} of the plugin {plugin}"), "it keeps its value")
             }
-            Self::Share(path) => {
-                (format!("the share {}", path.display()), "its folder stays, with all files")
-            }
+            Self::Share(path) => (format!("the share {}", path.display()), "any files in its folder stay"),
             Self::ShareOwner(path) => (format!("the `owner` of {}", path.display()), "the folder keeps it"),
             Self::ShareMode(path) => (format!("the `mode` of {}", path.display()), "the folder keeps it"),
             Self::Disk(at) => (format!("the disk {}", at.display()), "it stays mounted, also after a reboot"),

@@ -16,13 +16,15 @@ pub(super) enum TurnRows {
 pub(super) struct Group {
     pub(super) nodes: Vec<NodeName>,
     pub(super) row: Row,
+    /// Whether the nodes work in the order of the list.
+    pub(super) is_ordered: bool,
     /// Whether each node does this step and the next ones, before the next node begins.
     pub(super) begins_turns: bool,
 }
 
 impl From<Row> for Group {
     fn from(row: Row) -> Self {
-        Self { nodes: vec![row.node.clone()], row, begins_turns: false }
+        Self { nodes: vec![row.node.clone()], row, is_ordered: false, begins_turns: false }
     }
 }
 
@@ -53,7 +55,12 @@ fn in_turn(rows: &[Row]) -> Vec<Group> {
         let nodes = Vec::from_iter(alike.iter().map(|visit| visit[0].node.clone()));
         let has_turns = nodes.len() > 1 && alike[0].len() > 1;
         for (at, row) in alike[0].iter().enumerate() {
-            groups.push(Group { nodes: nodes.clone(), row: row.clone(), begins_turns: has_turns && at == 0 });
+            groups.push(Group {
+                nodes: nodes.clone(),
+                row: row.clone(),
+                is_ordered: true,
+                begins_turns: has_turns && at == 0,
+            });
         }
     }
     groups

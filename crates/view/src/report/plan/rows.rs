@@ -42,7 +42,10 @@ impl Row {
             return row;
         }
         let is_users = is_written_by_user(action) || origin.is_some_and(Origin::is_users);
-        row.what.text.take_if(|text| !is_users && !overwrites_others(text, own_texts));
+        // The lines that Armbian's wizard changes are from the image.
+        let is_images = matches!(action, Action::Change(Change::Wizard(_)));
+        let is_shown = |text: &TextChange| is_users || (!is_images && overwrites_others(text, own_texts));
+        row.what.text.take_if(|text| !is_shown(text));
         if let Some(title) = short_title(action) {
             row.what.title = title;
         }

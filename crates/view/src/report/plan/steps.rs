@@ -97,12 +97,16 @@ impl<'a> Columns<'a> {
             .collect()
     }
 
-    fn who(&self, Group { nodes, .. }: &Group) -> String {
+    fn who(&self, Group { nodes, is_ordered, .. }: &Group) -> String {
         const FEW: usize = 4;
         if nodes.len() > FEW && self.all.iter().all(|node| nodes.contains(node)) {
             return format!("all {} nodes", nodes.len());
         }
-        names(nodes, self.surface)
+        let mut nodes = nodes.clone();
+        if !is_ordered {
+            nodes.sort_by_cached_key(|node| self.all.iter().position(|known| known == node));
+        }
+        names(&nodes, self.surface)
     }
 
     fn step(&self, group: &Group) -> Vec<String> {

@@ -78,6 +78,9 @@ fn with_hosts(hosts: &[&Plan], stacks: &[&StackPlan], nodes: &Nodes, surface: &S
     if problems > 0 {
         let note = format!("; {} cannot be resolved by skep", count(problems, "error"));
         line.push_str(&surface.paint(Tone::Bad, &note));
+        if !stacks.is_empty() {
+            line.push_str("; the stacks wait until no error is left");
+        }
     }
     line + "."
 }
