@@ -87,7 +87,12 @@ fn dockers_packages() {
     assert_eq!(version(&bench, "n1", "docker-ce"), VERSIONS[1]);
 
     inventory("engine: {source: keep}\n");
-    bench.skep(&["plan", "--exit-code"]).exits(0).prints("Nothing to do");
+    // Without the keys that asked for it, the hold ends. The packages stay.
+    bench
+        .skep(&["plan", "--exit-code"])
+        .exits(3)
+        .prints("no longer hold")
+        .prints("Plan: 2 changes on 1 node.");
 
     // An import names Docker as the source only if the host has Docker's own repository.
     let imported = || {

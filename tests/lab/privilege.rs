@@ -316,7 +316,7 @@ fn busybox(bench: &Bench) {
              for a in {applets}; do ln -s $(command -v busybox) /usr/local/bin/$a; done"
         ),
     );
-    bench.skep(&["plan"]).exits(0).says("push");
+    bench.skep(&["plan", "-v"]).exits(0).says("push");
     bench.skep(&["plan"]).exits(0);
     bench.on("n1", "/bin/rm -r /usr/local/bin/* /usr/local/lib/skep; umount /var/lib/skep");
 }

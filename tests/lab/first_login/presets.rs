@@ -176,7 +176,11 @@ fn is_closed_and_whole(bench: &Bench) {
     assert_eq!(bench.on("n1", "wc -l </root/provisioned"), "300\n");
     bench.on("n1", "! pgrep -x login && ! grep -rqE 'preset-(root|user)$' /root /var/lib/skep");
     bench.skep(&["plan", "--exit-code"]).exits(0).never(WARNING);
-    bench.skep(&["audit", "--no-ports"]).never(WARNING).never("anybody can type").never("first questions");
+    bench
+        .skep(&["audit", "--no-ports", "-v"])
+        .never(WARNING)
+        .never("anybody can type")
+        .never("first questions");
 }
 
 fn console_left_open(bench: &Bench) {

@@ -53,7 +53,7 @@ fn folders(bench: &Bench) {
     skep(bench, "volume ls").exits(0).prints("binds /srv/bound").prints("a bound folder: choose or skip it");
     inventory(bench, "/srv: freeze");
     skep(bench, "up").exits(0).never("without a backup");
-    skep(bench, "volume backup web_bound").exits(0).says("its containers were frozen");
+    skep(bench, "volume backup web_bound -v").exits(0).says("its containers were frozen");
     bench.on("n1", "docker rmi -f $(docker images --digests --format '{{.Repository}}@{{.Digest}}' page)");
     skep(bench, "volume move /srv/app n1").exits(0).says("n1  pulled");
     shows(bench, "n1", "web_app", "first");

@@ -28,7 +28,7 @@ pub(super) fn run() {
     let run = "docker run -d --name counter --network none -v /usr:/usr:ro -v db:/data localhost/app";
     bench.on("n1", &format!("{run} /usr/bin/python3 -c '{COUNTER}'; sleep 2"));
     for _ in 0..2 {
-        skep(bench, "volume backup db").exits(0).says("its containers were frozen");
+        skep(bench, "volume backup db -v").exits(0).says("its containers were frozen");
         let stored =
             bench.on("n1", &format!("{RESTIC} n1 dump --tag volume=db latest _data/count | head -c 12"));
         let stored: u64 = stored.parse().expect("a count");
