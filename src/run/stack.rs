@@ -17,6 +17,7 @@ mod own_files;
 pub(super) mod plugins;
 pub(crate) mod project;
 pub(crate) mod remove;
+mod rivals;
 pub(crate) mod rollback;
 mod select;
 pub(crate) mod served;

@@ -38,7 +38,7 @@ pub struct OldContainer {
     pub id: String,
     /// Its name.
     pub name: String,
-    /// The restart policy that it gets back. None if it stays stopped, because its service is off too.
+    /// The restart policy that it gets back. None if it stays stopped, because it did not run or its service is off.
     pub restart: Option<String>,
     /// It starts after the containers with a lower number, and stops before them.
     pub turn: usize,
@@ -199,11 +199,13 @@ impl<'a> Input<'a> {
     }
 
     fn old(self, spec: &Spec, node: &NodeName, container: &Container, restart: &str) -> OldContainer {
+        // Older labels name the copy that an interrupted `docker compose up` has created and never started.
+        let has_run = restart != replaces::STOPPED && container.waits_since().is_none();
         OldContainer {
             node: node.clone(),
             id: container.id().to_owned(),
             name: container.name().to_owned(),
-            restart: (!spec.is_off()).then(|| restart.to_owned()),
+            restart: (has_run && !spec.is_off()).then(|| restart.to_owned()),
             turn: self.turn(spec.name()),
         }
     }

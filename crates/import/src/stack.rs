@@ -4,14 +4,19 @@
 
 mod container;
 mod deploy;
+mod fields;
 mod files;
 mod keys;
+mod losses;
 mod mounts;
+mod neighbours;
 mod networks;
 mod obstacles;
 pub mod own_files;
+mod ports;
 pub mod project;
 mod project_networks;
+mod secrets;
 mod service;
 mod values;
 mod variables;

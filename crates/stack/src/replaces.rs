@@ -14,6 +14,9 @@ use crate::plan::advice;
 /// Its value is such as `blog-db-1=unless-stopped,blog-db-2=on-failure:3`.
 pub const LABEL: &str = "skep.replaces";
 
+/// Stands in the place of a restart policy, for a container that did not run beside one of its service that did.
+pub const STOPPED: &str = "stopped";
+
 /// A container in the label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Replaced<'a> {

@@ -40,7 +40,9 @@ async fn engine(node: &NodeName, api: &Api, measured: Option<&str>) -> Result<En
     for listed in api.all_containers().await?.iter().filter(|one| one.service().is_none()) {
         let path = format!("/containers/{}", listed.id());
         containers.extend(details(api, &format!("{path}/json")).await?);
-        if measured == Some(listed.labels().get(COMPOSE_PROJECT).unwrap_or(listed.name())) {
+        if measured
+            .is_some_and(|name| name == listed.name() || listed.labels().get(COMPOSE_PROJECT) == Some(name))
+        {
             changes.insert(
                 listed.name().to_owned(),
                 details(api, &format!("{path}/changes")).await?.unwrap_or_default(),

@@ -104,9 +104,7 @@ impl<'a> Prepared<'a> {
         if !shown.images.is_empty() {
             shown.warnings.extend(about_names);
         }
-        shown
-            .warnings
-            .extend(Box::pin(switch::drift(connections, wanted, &decision.plan().switch.containers)).await);
+        Box::pin(switch::compare(connections, wanted, &decision.plan().switch.containers, &mut shown)).await;
         shown.join_findings();
         if !shown.is_empty() {
             project::add_warnings_to_plan(connections.run.common, project);

@@ -73,7 +73,7 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
             return Err(Failure::failed("stopped before anything was written"));
         }
         let folder = wanted.into.map_or_else(|| Path::new("stacks").join(&stack), Path::to_owned);
-        save(&flow.run, &imported, &beside.join(&folder))?;
+        let written = new_folder::write(&beside.join(&folder), &imported.files)?;
         let paths = |files: &[String]| files.iter().map(|file| beside.join(&folder).join(file)).collect();
         let sources = Sources {
             compose_file: paths(&imported.compose_files),
@@ -93,6 +93,9 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
         .await?
         .shown;
         if plan.problems.is_empty() {
+            // If skep cannot edit the inventory, the user adds these files to it.
+            written.keep();
+            report_files(&flow.run, &imported, &beside.join(&folder));
             flow.run
                 .note(inventory_change(common, &stack, &stack_entry(&stack, &folder, &imported))?.write()?);
             flow.run
@@ -104,9 +107,7 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
         Ok(plan) => {
             flow.run.show_stack(&plan);
             match (plan.problems.is_empty(), plan.is_empty()) {
-                (false, _) => {
-                    flow.run.note("the stack is not in the inventory, because `skep up` would refuse it")
-                }
+                (false, _) => flow.run.note("nothing was written, because `skep up` would refuse this stack"),
                 (true, false) => {
                     flow.run.note("nothing has changed on the nodes; the next `skep up` makes these changes")
                 }
@@ -254,13 +255,11 @@ async fn of_containers(
     Ok((stack.to_owned(), own.and_then(Result::ok).unwrap_or_else(|| project.import(stack, registries))))
 }
 
-fn save(run: &Run<'_>, imported: &Imported, folder: &Path) -> Result<(), Failure> {
-    new_folder::write(folder, &imported.files)?;
+fn report_files(run: &Run<'_>, imported: &Imported, folder: &Path) {
     run.note(&format!("wrote {} to {}", list(&Vec::from_iter(imported.files.keys())), folder.display()));
     let printer = run.common.printer();
     imported
         .warnings
         .iter()
         .for_each(|warning| run.note(&finding(Level::Warning, warning, printer.stderr())));
-    Ok(())
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use skep_base::atomic;
 use skep_import::stack::File;
@@ -12,18 +12,42 @@ use skep_import::stack::File;
 use crate::run::exit;
 use crate::run::failure::Failure;
 
-/// A folder that has these files already is from a run that ended before it changed the inventory.
-pub(super) fn write(folder: &Path, files: &BTreeMap<String, File>) -> Result<(), Failure> {
-    if files.iter().all(|(path, file)| fs::read(folder.join(path)).is_ok_and(|there| there == file.content)) {
-        return Ok(());
+/// A folder that goes again when this is dropped, unless it is kept or was there before.
+#[must_use]
+pub(super) struct NewFolder {
+    /// The folder, and the new ones above it.
+    created: Vec<PathBuf>,
+}
+
+impl NewFolder {
+    pub(super) fn keep(mut self) {
+        self.created.clear();
     }
+}
+
+impl Drop for NewFolder {
+    fn drop(&mut self) {
+        let Some((folder, above)) = self.created.split_first() else { return };
+        let _ = fs::remove_dir_all(folder);
+        let _ = above.iter().try_for_each(fs::remove_dir);
+    }
+}
+
+/// A folder that has these files already is from a run that ended before it changed the inventory.
+pub(super) fn write(folder: &Path, files: &BTreeMap<String, File>) -> Result<NewFolder, Failure> {
+    if files.iter().all(|(path, file)| fs::read(folder.join(path)).is_ok_and(|there| there == file.content)) {
+        return Ok(NewFolder { created: Vec::new() });
+    }
+    let above = folder.ancestors().skip(1).take_while(|path| !path.exists());
+    let created = [folder].into_iter().chain(above).map(Path::to_owned).collect();
     create(folder, files).map_err(|error| match error.kind() {
         io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::AlreadyExists | io::ErrorKind::NotADirectory => {
             Failure::new(exit::REFUSED, format!("{} exists, and skep overwrites no file", folder.display()))
-                .help("if it is from an import that has failed, remove it; or choose another folder with `--into FOLDER`")
+                .help("if it is from an earlier import that you do not need, remove it; or choose another folder with `--into FOLDER`")
         }
         _ => Failure::failed(format!("cannot write {}: {error}", folder.display())),
-    })
+    })?;
+    Ok(NewFolder { created })
 }
 
 fn create(folder: &Path, files: &BTreeMap<String, File>) -> io::Result<()> {
@@ -55,7 +79,10 @@ mod tests {
         let folder = home.path().join("stacks/web");
         let files =
             |text: &str| [("a/key".to_owned(), File { content: text.into(), is_private: true })].into();
-        assert!(write(&folder, &files("one")).is_ok() && write(&folder, &files("one")).is_ok());
+        assert!(write(&folder, &files("dropped")).is_ok());
+        assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0);
+        assert!(write(&folder, &files("one")).map(NewFolder::keep).is_ok());
+        assert!(write(&folder, &files("one")).is_ok());
         assert!(write(&folder, &files("two")).is_err_and(|failure| failure.code == exit::REFUSED));
         assert_eq!(fs::read(folder.join("a/key")).unwrap(), b"one");
         assert_eq!(folder.join("a/key").metadata().unwrap().permissions().mode() & 0o777, 0o600);

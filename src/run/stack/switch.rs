@@ -13,13 +13,13 @@ use skep_exec::apply::stack::Manager;
 use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask, replaced_by_other_stack};
 use skep_gate::{Allowed, Decision, Origin, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
 use skep_stack::plan::{StackPlan, advice, of_stack};
 use skep_stack::replaces;
 use skep_view::report::{Level, finding};
 
 use super::options::Sources;
+use super::rivals::while_stopped;
 use super::{START_LIMIT, project};
 use crate::run::connections::Connections;
 use crate::run::exit;
@@ -51,23 +51,31 @@ pub(super) async fn read<'s>(
     answers.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect()
 }
 
-/// The warnings for services that would not run as the containers that stop for them.
-pub(super) async fn drift(connections: Connections<'_>, stack: &Stack, old: &[OldContainer]) -> Vec<Finding> {
+/// Adds to a plan where services would not run as the containers that stop for them, and whom that would harm.
+pub(super) async fn compare(
+    connections: Connections<'_>,
+    stack: &Stack,
+    old: &[OldContainer],
+    plan: &mut StackPlan,
+) {
     let (engines, faults) =
         super::containers::read(connections, |node| old.iter().any(|it| it.node == *node), None).await;
     let projects =
         Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(connections.run.inventory)));
     let specs = stack.services.iter().map(|service| service.spec());
-    let switched =
-        specs.filter(|spec| replaces::of(spec).any(|own| old.iter().any(|it| it.name == own.name)));
-    let drifted = switched.filter_map(|spec| projects.iter().find_map(|project| project.drift(spec)));
+    let switched = Vec::from_iter(
+        specs.filter(|spec| replaces::of(spec).any(|own| old.iter().any(|it| it.name == own.name))),
+    );
+    let drifted = switched.iter().filter_map(|spec| projects.iter().find_map(|project| project.drift(spec)));
     let unread = faults.iter().map(|(node, fault)| {
         advice(
             format!("skep cannot compare the services with their containers on {node}: {fault}"),
-            "if a container has changed since the import, make that change in the stack's files too",
+            "see `skep status`, and try again",
         )
     });
-    drifted.chain(unread).collect()
+    plan.warnings.extend(drifted);
+    plan.problems.extend(unread);
+    plan.problems.extend(projects.iter().flat_map(|project| project.harm_of_switch(&switched)));
 }
 
 /// Does a deployment once its old containers have stopped. Returns whether all services run.
@@ -87,7 +95,7 @@ pub(super) async fn around(
     }
     let both = async {
         Box::pin(stop(connections, containers)).await?;
-        Ok::<_, Failure>(deploy.await?)
+        Ok::<_, Failure>(Box::pin(while_stopped(connections, containers, deploy)).await??)
     };
     let went_well =
         both.await.inspect_err(|failure| connections.run.print_failure(failure)).unwrap_or_default();
@@ -226,7 +234,8 @@ async fn go_back(
         let ids = Vec::from_iter(earlier.iter().map(|old: &OldContainer| old.id.as_str()));
         on_nodes(connections, &earlier, async |_, api| api.await_health(&ids).await).await?;
         let start = async |api: &Api, old: &OldContainer| {
-            api.revive(&old.id, old.restart.as_deref().unwrap_or("no")).await
+            // A unit of systemd may have made the container again, with another ID.
+            api.revive(&old.name, old.restart.as_deref().unwrap_or("no")).await
         };
         on_each(connections, &turn, "runs", start).await?;
         earlier = turn;
@@ -243,8 +252,8 @@ async fn go_back(
     }
 }
 
-fn is(list: &[Container], old: &OldContainer, fits: impl Fn(&Container) -> bool) -> bool {
-    list.iter().any(|one| one.id() == old.id && fits(one))
+pub(super) fn is(list: &[Container], old: &OldContainer, fits: impl Fn(&Container) -> bool) -> bool {
+    list.iter().any(|one| one.name() == old.name && fits(one))
 }
 
 fn turns(containers: &[OldContainer]) -> BTreeMap<usize, Vec<OldContainer>> {
@@ -286,7 +295,7 @@ async fn on_each(
 }
 
 /// Asks the engines that have these containers.
-async fn on_nodes<T>(
+pub(super) async fn on_nodes<T>(
     connections: Connections<'_>,
     containers: &[OldContainer],
     ask: impl AsyncFn(&NodeName, &Api) -> Result<T, Error>,

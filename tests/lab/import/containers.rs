@@ -6,7 +6,7 @@ use skep::lab::Spec;
 
 use crate::support::{Bench, confirmed};
 
-const IMAGE: &str = "cd $(mktemp -d); mkdir bin; cp /bin/busybox bin; for name in sh sleep httpd wget cat; do ln -s busybox bin/$name; done
+pub(super) const IMAGE: &str = "cd $(mktemp -d); mkdir bin; cp /bin/busybox bin; for name in sh sleep httpd wget cat; do ln -s busybox bin/$name; done
     tar -c bin | docker import -c 'ENV PATH=/bin USUAL=1' -c 'CMD [\"sleep\", \"9999\"]' -c 'VOLUME /kept' - localhost/box:1";
 
 const CONTAINERS: &str = r#"set -e; mkdir /srv/www; echo hello >/srv/www/index.html
@@ -78,6 +78,7 @@ pub(super) fn run(release: Option<&str>) {
         .skep(&["stack", "import", "my.web"])
         .exits(0)
         .never("sesame")
+        .never("loses")
         .prints("my.web on n2, which stops first")
         .says("1 file outside its volumes, such as /note,");
     bench.skep(&["stack", "import", "my.web"]).exits(0).says("Nothing to do");

@@ -25,7 +25,14 @@ pub(super) fn run() {
     bench.init_from("n1");
     confirmed(bench, "up").exits(0);
     let without_stacks = fs::read_to_string(bench.inventory_path()).unwrap();
-    bench.skep(&["stack", "import", "shop"]).exits(0).says("swarm.yml").never("se$ame").never("no effect");
+    bench
+        .skep(&["stack", "import", "shop"])
+        .exits(0)
+        .says("swarm.yml")
+        .never("se$ame")
+        .never("no effect")
+        .never("loses")
+        .never("network without");
     assert_eq!(bench.on("n1", "docker inspect -f '{{.State.Pid}}' shop-db-1 writer"), before);
     let file = bench.file("stacks/shop/compose.yaml");
     let own = fs::read_to_string(&file).unwrap();
@@ -42,7 +49,8 @@ pub(super) fn run() {
     println!(
         "no row for {restart:.1?} in a restart by Compose, {switch:.1?} in the switch, {back:.1?} on the way back"
     );
-    assert!(switch <= restart + Duration::from_secs(5) || std::env::var_os("SKEP_TIMED").is_none());
+    // For 4 s of these, skep checks that the old containers stay stopped.
+    assert!(switch <= restart + Duration::from_secs(9) || std::env::var_os("SKEP_TIMED").is_none());
 
     fs::write(&file, own.replace("/load shop-db-1", "sh -c 'exit 7'")).unwrap();
     confirmed(bench, "stack deploy shop")

@@ -13,7 +13,7 @@ use crate::switch::{Input, NotFound, replaced_by_other_stack};
 pub(super) fn judge(&input: &Input<'_>, verdict: &mut Verdict) {
     for spec in input.specs() {
         verdict.refusals.extend(replaced_by_other_stack(spec, input.swarm));
-        for old in replaces::of(spec) {
+        for old in replaces::of(spec).filter(|old| old.restart != replaces::STOPPED) {
             match input.find_old(spec, old.name) {
                 Ok((node, container)) => judge_container(input, spec, &node, container, verdict),
                 Err(why) => verdict.refusals.push(not_found(input, spec.name(), old.name, &why)),

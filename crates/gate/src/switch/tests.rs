@@ -141,6 +141,22 @@ fn containers_stop_and_start_in_the_order_of_their_services() {
 }
 
 #[test]
+fn the_way_back_starts_only_what_has_run() {
+    for (label, state) in [("stopped", "exited"), ("always", "created")] {
+        let mut shop = Shop::new();
+        shop.file = FILE.replace("db=always", &format!("db=always,twin={label}"));
+        shop.switched();
+        shop.n2()
+            .containers
+            .push(json!({"Id": "twin", "Names": ["/twin"], "ImageID": "db", "State": state, "Created": 1}));
+        let [_, (back, _)] = shop.plans();
+        let starts =
+            Vec::from_iter(back.containers.iter().map(|old| (old.name.as_str(), old.restart.is_some())));
+        assert_eq!(starts, [("app", true), ("db", true), ("twin", false)]);
+    }
+}
+
+#[test]
 fn a_container_away_from_the_real_copy_leads_to_a_choice_between_the_copies() {
     let mut shop = Shop::new();
     shop.swarm.members[0].edit(|json| json["Spec"]["Labels"]["skep.volume.shop_data"] = "here".into());

@@ -1,11 +1,12 @@
 //! Turns a container into the task of a service, without what it has from its image or its engine.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
-use skep_docker::{Info, text};
+use skep_docker::{COMPOSE_PROJECT, Info, text};
 use skep_inventory::model::Inventory;
 use skep_stack::convert::literal;
 
@@ -34,6 +35,18 @@ impl<'a> Inspected<'a> {
 
     pub(super) fn label(self, key: &str) -> Option<&'a str> {
         self.container["Config"]["Labels"][key].as_str()
+    }
+
+    /// Its project and its service. An image that Compose has built gives these labels to any container, but not the hash.
+    pub(super) fn place_in_compose(self) -> Option<(&'a str, &'a str)> {
+        self.label("com.docker.compose.config-hash")?;
+        self.label(COMPOSE_PROJECT).zip(self.label("com.docker.compose.service"))
+    }
+
+    /// The command of its own health check, or of its image's.
+    pub(super) fn health_check(self) -> Option<String> {
+        let command = Vec::from_iter(words(&self.container["Config"]["Healthcheck"]["Test"]).skip(1));
+        (!command.is_empty()).then(|| command.join(" "))
     }
 
     pub(super) fn host(self) -> &'a Value {
@@ -72,6 +85,8 @@ impl<'a> Inspected<'a> {
         let condition = match text(&restart["Name"]) {
             "always" | "unless-stopped" => "any",
             "on-failure" => "on-failure",
+            // A drain stops a task, which it has never done to the container. With `none`, the task would not come back.
+            _ if self.runs() => "any",
             _ => "none",
         };
         json!({
@@ -167,7 +182,6 @@ impl<'a> Inspected<'a> {
             .map(|quota| quota.saturating_mul(1_000_000_000) / number("CpuPeriod").unwrap_or(100_000));
         json!({
             "Limits": {"NanoCPUs": number("NanoCpus").or(share), "MemoryBytes": number("Memory"), "Pids": number("PidsLimit")},
-            "Reservations": {"MemoryBytes": number("MemoryReservation")},
         })
     }
 
@@ -179,25 +193,11 @@ impl<'a> Inspected<'a> {
         if is_usual { Value::Null } else { json!({"Name": log["Type"], "Options": log["Config"]}) }
     }
 
-    /// Ports of the node itself, as before. The ingress network would open them on all nodes, and hide who connects.
-    pub(super) fn ports(self) -> Vec<Value> {
-        let mut ports = BTreeSet::new();
-        for (inside, bindings) in self.host()["PortBindings"].as_object().into_iter().flatten() {
-            let (target, protocol) = inside.split_once('/').unwrap_or((inside, "tcp"));
-            let number = |text: &str| text.parse::<u16>().ok().filter(|number| *number > 0);
-            ports.extend(
-                items(bindings).map(|one| (number(target), protocol, number(text(&one["HostPort"])))),
-            );
-        }
-        let port = |(target, protocol, published)| json!({"TargetPort": target, "PublishedPort": published, "Protocol": protocol, "PublishMode": "host"});
-        ports.into_iter().map(port).collect()
-    }
-
     /// By their targets. Anonymous volumes are mounted by their names, so their files stay.
     pub(super) fn mounts(self, volume_options: impl Fn(&str) -> Value) -> Vec<Value> {
         let one = |mount: &Value| {
             let asked = items(&self.host()["Mounts"])
-                .find(|it| it["Target"] == mount["Destination"])
+                .find(|it| Path::new(text(&it["Target"])) == Path::new(text(&mount["Destination"])))
                 .unwrap_or(&Value::Null);
             let mut spec = json!({"Type": mount["Type"], "Target": literal(text(&mount["Destination"])), "ReadOnly": mount["RW"] == false});
             match text(&mount["Type"]) {

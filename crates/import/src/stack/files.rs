@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use skep_agent::mask::masked_output;
 use skep_base::words::list;
 use skep_docker::{Config, ConfigKind, NAMESPACE, VERSION_OF, text};
 use skep_stack::plan::{advice, of_stack};
 
 use super::Writer;
+use super::secrets::has_secret;
 use super::values::{file_mode, items, same, unless};
 use crate::document::Part;
 
@@ -56,7 +56,7 @@ impl<'a> Writer<'a> {
                 ("labels", labels.clone()),
             ]
         });
-        let is_private = looks_private(&String::from_utf8_lossy(&content));
+        let is_private = has_secret(&String::from_utf8_lossy(&content));
         self.imported.add(&format!("configs/{key}"), content, is_private);
         key
     }
@@ -85,8 +85,4 @@ impl<'a> Writer<'a> {
 
 fn first_name(config: &Config) -> &str {
     config.labels().get(VERSION_OF).unwrap_or(config.name())
-}
-
-pub(super) fn looks_private(config: &str) -> bool {
-    masked_output(config) != config || config.contains("PRIVATE KEY-----")
 }

@@ -14,8 +14,9 @@ use skep_stack::plan::{Images, advice};
 use skep_stack::replaces;
 
 use super::container::Inspected;
-use super::files::looks_private;
-use super::project::Project;
+use super::project::{Project, conditions};
+use super::project_networks::TRAEFIK_NETWORK;
+use super::secrets::has_secret;
 use super::values::{items, words};
 use super::{Imported, Writer};
 use crate::document::Part;
@@ -94,7 +95,7 @@ impl Project<'_> {
             named.map_or_else(|| self.network_key(name), |it| it.key.clone())
         };
         let mut services = Vec::new();
-        for (key, _) in self.each() {
+        for (key, first) in self.each() {
             let written = own
                 .get("services")
                 .and_then(|all| all.get(key))
@@ -110,14 +111,24 @@ impl Project<'_> {
             let mounts = mounts_of(&spec).filter(|mount| is_renamed(mount) || !has_mount(written, mount));
             let mounts = mounts.map(|mount| added.mount(key, &plain(mount)));
             let deploy = ["replicas", "endpoint_mode", "placement", "restart_policy", "labels"];
+            let deploy = Part::map(deploy.map(|key| (key, all.get("deploy").get(key))));
+            let for_traefik = self.network_for_traefik(stack, first, &key_of);
             let settings = [
                 ("image", if has_image { Part::Absent } else { all.get("image") }),
                 ("ports", all.get("ports")),
                 ("volumes", Part::list(Vec::from_iter(mounts))),
                 ("networks", self.attachments(key, &key_of)),
-                ("deploy", Part::map(deploy.map(|key| (key, all.get("deploy").get(key))))),
+                ("depends_on", conditions(self.awaited_health(first))),
+                ("labels", Part::map(for_traefik.map(|name| (TRAEFIK_NETWORK, Part::text(&name))))),
+                (
+                    "deploy",
+                    deploy.with([("resources", without_reserved_memory(written).unwrap_or_default())]),
+                ),
             ];
-            let taken = SAID_OTHERWISE.into_iter().filter(|key| written.get(key).is_some());
+            let taken = SAID_OTHERWISE
+                .into_iter()
+                .chain(meant_otherwise(first))
+                .filter(|key| written.get(key).is_some());
             services
                 .push((key, Part::map(taken.map(|key| (key, Part::Absent.overriding())).chain(settings))));
         }
@@ -135,7 +146,7 @@ impl Project<'_> {
         ]);
 
         let mut imported = Imported {
-            warnings: self.warnings(),
+            warnings: self.warnings(stack),
             env_files: origin.env_files.clone(),
             ..Imported::default()
         };
@@ -151,7 +162,7 @@ impl Project<'_> {
                 .flat_map(Yaml::entries)
                 .filter_map(|it| word(it.value.get("file")?));
             let is_plain_config =
-                configs.any(|file| file.trim_start_matches("./") == path) && !looks_private(&text);
+                configs.any(|file| file.trim_start_matches("./") == path) && !has_secret(&text);
             let is_private = !(is_compose || is_plain_config) || whole.variables.are_in(&text);
             imported.add(&path, content, is_private);
         }
@@ -190,6 +201,21 @@ impl Project<'_> {
             )
         })
     }
+}
+
+/// The keys that would mean something else in a swarm.
+fn meant_otherwise(container: Inspected<'_>) -> Vec<&'static str> {
+    let mut keys = vec!["mem_reservation"];
+    if container.restart_policy() == "no" {
+        keys.push("restart");
+    }
+    keys
+}
+
+/// For Compose, reserved memory is only a soft limit. None if the service reserves none.
+fn without_reserved_memory(service: &Yaml) -> Option<Part> {
+    service.get("deploy")?.get("resources")?.get("reservations")?.get("memory")?;
+    Some(Part::map([("reservations", Part::map([("memory", Part::Absent.overriding())]))]))
 }
 
 fn word(node: &Yaml) -> Option<&str> {

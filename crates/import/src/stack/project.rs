@@ -11,9 +11,13 @@ use skep_stack::plan::Images;
 use skep_stack::replaces::{self, Replaced};
 
 use super::container::Inspected;
+use super::project_networks::TRAEFIK_NETWORK;
 use super::values::{items, words};
 use super::{Imported, Writer};
 use crate::document::Part;
+
+const STARTED: &str = "service_started";
+const HEALTHY: &str = "service_healthy";
 
 /// What the engine of a node has besides tasks.
 #[derive(Debug, Clone)]
@@ -51,7 +55,7 @@ impl Engine {
         let mut all: BTreeMap<_, BTreeMap<_, Vec<_>>> = BTreeMap::new();
         for container in self.inspected().filter(|one| one.label("com.docker.compose.oneoff") != Some("True"))
         {
-            let project = container.label(COMPOSE_PROJECT).zip(container.label("com.docker.compose.service"));
+            let project = container.place_in_compose();
             let (name, service) = project.unwrap_or((container.name(), container.name()));
             let services = all.entry((name, project.is_none())).or_default();
             services.entry(plain_name(service)).or_default().push(container);
@@ -104,10 +108,15 @@ impl<'a> Project<'a> {
                 ("devices", first.devices()),
                 ("depends_on", self.dependencies(first)),
             ];
-            (key, writer.of_container(key, &self.specification(stack, key, registries)).with(more))
+            let mut spec = self.specification(stack, key, registries);
+            if let Some(network) = self.network_for_traefik(stack, first, &key_of) {
+                spec["TaskTemplate"]["ContainerSpec"]["Labels"][TRAEFIK_NETWORK] = network.into();
+            }
+            (key, writer.of_container(key, &spec).with(more))
         });
         let services = Part::map(Vec::from_iter(services));
-        writer.imported.warnings = self.warnings();
+        writer.imported.warnings = self.warnings(stack);
+        writer.imported.warnings.extend(self.copied_secrets());
         writer.finish(services, Part::map(self.declarations(stack, &key_of)))
     }
 
@@ -124,7 +133,10 @@ impl<'a> Project<'a> {
     /// that also works on kernels without IP_VS.
     pub(super) fn specification(&self, stack: &str, key: &str, registries: &Images) -> Value {
         let (containers, first) = (&self.services[key], self.services[key][0]);
-        let policies = Vec::from_iter(containers.iter().map(|one| (one.name(), one.restart_policy())));
+        let policy = |one: &Inspected<'_>| {
+            if first.runs() && !one.runs() { replaces::STOPPED.to_owned() } else { one.restart_policy() }
+        };
+        let policies = Vec::from_iter(containers.iter().map(|one| (one.name(), policy(one))));
         let label = replaces::label(policies.iter().map(|(name, restart)| Replaced { name, restart }));
         let image = same_image(first, registries);
         let mut task = first.task(&image, self.engine, self.inventory);
@@ -155,23 +167,41 @@ impl<'a> Project<'a> {
         options
     }
 
-    /// Compose notes them as `db:service_healthy:false,cache:service_started:false`.
     fn dependencies(&self, container: Inspected<'_>) -> Part {
-        let one = |item: &str| {
+        let mut all = self.noted_dependencies(container);
+        all.extend(self.awaited_health(container));
+        if all.values().all(|condition| *condition == STARTED) {
+            return Part::list(all.keys().map(|key| Part::text(key)));
+        }
+        conditions(all)
+    }
+
+    /// In a swarm, the name of a service with a health check resolves only once it is healthy.
+    pub(super) fn awaited_health(&self, container: Inspected<'_>) -> BTreeMap<String, &'static str> {
+        let has_check =
+            |key: &String| self.services[key][0].runs() && self.services[key][0].health_check().is_some();
+        let noted = self.noted_dependencies(container).into_iter();
+        noted
+            .filter(|(key, condition)| *condition == STARTED && has_check(key))
+            .map(|(key, _)| (key, HEALTHY))
+            .collect()
+    }
+
+    /// Compose notes them as `db:service_healthy:false,cache:service_started:false`.
+    fn noted_dependencies<'c>(&self, container: Inspected<'c>) -> BTreeMap<String, &'c str> {
+        let one = |item: &'c str| {
             let mut words = item.split(':');
-            let key = Some(plain_name(words.next()?))
-                .filter(|key| !item.is_empty() && self.services.contains_key(key))?;
-            Some((key, words.next().unwrap_or("service_started").to_owned()))
+            let key = plain_name(words.next()?);
+            self.services.contains_key(&key).then(|| (key, words.next().unwrap_or(STARTED)))
         };
         let noted = container.label("com.docker.compose.depends_on").unwrap_or_default();
-        let all = BTreeMap::from_iter(noted.split(',').filter_map(one));
-        match all.values().all(|condition| condition == "service_started") {
-            true => Part::list(all.keys().map(|key| Part::text(key))),
-            false => Part::map(
-                all.into_iter().map(|(key, when)| (key, Part::map([("condition", Part::text(&when))]))),
-            ),
-        }
+        noted.split_terminator(',').filter_map(one).collect()
     }
+}
+
+/// The long form of `depends_on`.
+pub(super) fn conditions(all: BTreeMap<String, &str>) -> Part {
+    Part::map(all.into_iter().map(|(key, when)| (key, Part::map([("condition", Part::text(when))]))))
 }
 
 impl Writer<'_> {

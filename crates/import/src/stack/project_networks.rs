@@ -14,6 +14,9 @@ use crate::document::Part;
 /// The network of containers that name none. It has no names.
 pub(super) const BRIDGE: &str = "bridge";
 
+/// The label that names the network in which Traefik reaches a container.
+pub(super) const TRAEFIK_NETWORK: &str = "traefik.docker.network";
+
 /// The key of a network in the compose file, by its name on the node.
 type KeyOf<'k> = &'k dyn Fn(&str) -> String;
 
@@ -59,7 +62,7 @@ impl<'a> Project<'a> {
     }
 
     /// The names of a service's containers in a network, besides that of the service.
-    fn aliases(&self, service: &str, network: &str) -> BTreeSet<&'a str> {
+    pub(super) fn aliases(&self, service: &str, network: &str) -> BTreeSet<&'a str> {
         let endpoint = |one: Inspected<'a>| &one.container["NetworkSettings"]["Networks"][network];
         let mut names = BTreeSet::new();
         for one in self.services[service].iter().filter(|_| ![BRIDGE, "host"].contains(&network)) {
@@ -78,7 +81,23 @@ impl<'a> Project<'a> {
         &names - &BTreeSet::from_iter(names.iter().copied().filter(|name| [service, ""].contains(name)))
     }
 
-    /// A bridge stays for the old containers, so the overlay network needs another name.
+    /// The networks of its containers that a swarm cannot use, without the engine's own.
+    pub(super) fn local_networks(&self) -> BTreeSet<&'a str> {
+        let names = self.each().flat_map(|(_, first)| first.networks()).map(|(name, _)| name);
+        names.filter(|name| !self.is_usable(name) && ![BRIDGE, "none"].contains(name)).collect()
+    }
+
+    /// The new value of [`TRAEFIK_NETWORK`]. None if the label stays as it is.
+    pub(super) fn network_for_traefik(
+        &self,
+        stack: &str,
+        container: Inspected<'_>,
+        key_of: KeyOf<'_>,
+    ) -> Option<String> {
+        let name = container.label(TRAEFIK_NETWORK)?;
+        self.local_networks().contains(name).then(|| overlay_name(stack, &key_of(name)))
+    }
+
     pub(super) fn declarations(&self, stack: &str, key_of: KeyOf<'_>) -> BTreeMap<String, Part> {
         let names = self.each().flat_map(|(_, first)| first.networks()).map(|(name, _)| name);
         let declaration = |name: &str| {
@@ -89,7 +108,7 @@ impl<'a> Project<'a> {
                     ("name", if key == name { Part::Absent } else { Part::text(name) }),
                 ],
                 false => [
-                    ("name", Part::text(&format!("{stack}_{key}_overlay"))),
+                    ("name", Part::text(&overlay_name(stack, &key))),
                     ("internal", unless(&self.network(name)["Internal"], false)),
                 ],
             };
@@ -97,4 +116,9 @@ impl<'a> Project<'a> {
         };
         names.filter(|name| *name != BRIDGE).map(declaration).collect()
     }
+}
+
+/// A bridge stays for the old containers, so the overlay network needs another name.
+fn overlay_name(stack: &str, key: &str) -> String {
+    format!("{stack}_{key}_overlay")
 }

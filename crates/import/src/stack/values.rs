@@ -10,8 +10,12 @@ pub(super) fn words(list: &Value) -> impl Iterator<Item = &str> {
     items(list).filter_map(Value::as_str)
 }
 
+pub(super) fn entries(map: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    map.as_object().into_iter().flatten().map(|(key, value)| (key.as_str(), value))
+}
+
 pub(super) fn pairs(map: &Value) -> impl Iterator<Item = (&str, &str)> {
-    map.as_object().into_iter().flatten().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
+    entries(map).filter_map(|(key, value)| Some((key, value.as_str()?)))
 }
 
 /// A text, a number, a boolean, or a list of them.

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use skep_agent::mask::{is_secret_name, masked, masked_arguments, masked_output};
 use skep_docker::{IMAGE, NAMESPACE};
 
+use super::secrets::{is_secret_value, secret_arguments};
 use super::values::{pairs, words};
 use crate::document::Part;
 
@@ -19,7 +19,7 @@ pub(super) struct Variables(BTreeMap<String, String>);
 impl Variables {
     /// A named value of a service, volume or network.
     pub(super) fn value(&mut self, owner: &str, name: &str, value: &str) -> Part {
-        if looks_secret(name, value) { self.hide(owner, name, value) } else { Part::text(value) }
+        if is_secret_value(name, value) { self.hide(owner, name, value) } else { Part::text(value) }
     }
 
     /// A mapping of texts, without the labels that a deployment adds.
@@ -34,9 +34,9 @@ impl Variables {
 
     /// The arguments of a command.
     pub(super) fn arguments(&mut self, owner: &str, key: &str, command: &Value) -> Vec<Part> {
-        let arguments: Vec<_> = words(command).map(str::to_owned).collect();
-        let each = arguments.iter().zip(masked_arguments(&arguments));
-        each.map(|(word, shown)| if *word == shown { Part::text(word) } else { self.hide(owner, key, word) })
+        let arguments = Vec::from_iter(words(command));
+        let each = arguments.iter().zip(secret_arguments(&arguments));
+        each.map(|(word, is_secret)| if is_secret { self.hide(owner, key, word) } else { Part::text(word) })
             .collect()
     }
 
@@ -69,13 +69,6 @@ impl Variables {
         let lines = self.0.iter().map(|(name, value)| format!("{name}={}\n", quoted(value)));
         (!self.0.is_empty()).then(|| lines.collect())
     }
-}
-
-fn looks_secret(name: &str, value: &str) -> bool {
-    // Under a secret name, only a switch or a path stays. `masked` knows them, but reads no further than to a quote.
-    let word = value.replace(|c: char| !c.is_ascii_alphanumeric() && c != '/' && c != '~', "x");
-    (is_secret_name(name) && masked(&format!("secret={word}")) != format!("secret={word}"))
-        || masked_output(value) != value
 }
 
 fn quoted(value: &str) -> String {

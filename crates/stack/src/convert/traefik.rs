@@ -5,16 +5,22 @@ use skep_inventory::yaml::Yaml;
 
 use super::read::Section;
 use crate::image::Image;
-use crate::scalar;
+use crate::{replaces, scalar};
 
 pub(super) fn check(service: Section<'_>, image: &str) {
     let label = |of: &Yaml| {
         let entry = of.get("labels")?.entries().iter().find(|entry| entry.key.starts_with("traefik."))?;
         Some(entry.place.clone())
     };
-    if let (Some(place), None) = (label(service.node), service.get("deploy").and_then(label)) {
+    // The Traefik of an imported container has read these labels, and finds them on the task too.
+    let is_imported =
+        service.get("deploy").and_then(|deploy| deploy.get("labels")?.get(replaces::LABEL)).is_some();
+    if !is_imported && let (Some(place), None) = (label(service.node), service.get("deploy").and_then(label))
+    {
         let message = "in a swarm, Traefik reads the labels of services, not those of containers";
-        service.warn(&place, message, "move them to `deploy.labels`");
+        let help = "if Traefik has `--providers.swarm`, move them to `deploy.labels`; with `--providers.docker`, leave them, \
+                    and keep both on one node";
+        service.warn(&place, message, help);
     }
     let Some(version) = version(&Image::read(image)) else { return };
     let outdated = service.get("command").into_iter().flat_map(Yaml::items).find_map(|argument| {

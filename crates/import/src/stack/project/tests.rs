@@ -1,5 +1,7 @@
 //! The project `home` runs on n1: `app` and `db` in its default network.
 
+mod meaning;
+
 use std::fs;
 
 use proptest::prelude::*;
@@ -22,6 +24,7 @@ networks: {default: {driver: bridge}}
 fn container(service: &str, image: &str, restart: &str) -> Value {
     let labels = json!({
         COMPOSE_PROJECT: "home", "com.docker.compose.service": service, "maintainer": "image",
+        "com.docker.compose.config-hash": "0f",
         "com.docker.compose.project.working_dir": "/srv/home", "com.docker.compose.project.config_files": "/srv/home/compose.yaml",
     });
     json!({
@@ -201,9 +204,9 @@ fn the_smallest_file_outside_a_volume_is_named() {
     let paths =
         ["/var", "/var/lib", "/var/lib/db", "/var/log", "/var/log/a", "/www", "/usr", "/usr/docker-init"];
     engine.changes.insert("home-app-1".to_owned(), paths.map(|path| json!({"Path": path, "Kind": 1})).into());
-    let warnings = with_project(&engine, |project| project.warnings());
+    let warnings = with_project(&engine, |project| project.warnings("home"));
     assert!(
-        warnings[0].message.starts_with("home-app-1 has 1 file outside its volumes, such as /var/lib/db,"),
+        warnings[1].message.starts_with("home-app-1 has 1 file outside its volumes, such as /var/lib/db,"),
         "{warnings:?}"
     );
 }
