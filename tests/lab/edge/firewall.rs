@@ -57,7 +57,7 @@ pub(super) fn run() {
     skep(bench, "audit -v").prints("reaches 2377/tcp and 7946/tcp").prints("`firewall: true`");
 
     inventory(bench, 2, "true");
-    skep(bench, "up").exits(0).prints("tcp dport { 2377, 7946 } counter drop");
+    skep(bench, "up -v").exits(0).prints("tcp dport { 2377, 7946 } counter drop");
     reaches(bench, "22 8080", 0);
     inventory(bench, 2, &format!("{{limit: {{8080: [{}, 'fd00:5e::4']}}}}", bench.address(STRANGER)));
     skep(bench, "up").exits(0);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use skep_docker::text;
 
+use self::Gap::{Lost, Needed, Protective};
 use super::container::Inspected;
 use super::project_networks::BRIDGE;
 use super::values::{entries, items, pairs, words};
@@ -104,8 +105,6 @@ pub(super) enum Gap<'a> {
     /// Without it, the program runs, but is less confined.
     Protective(&'a str),
 }
-
-use Gap::{Lost, Needed, Protective};
 
 impl<'a> Inspected<'a> {
     /// `engine` is the answer to `/info`, which has the defaults.

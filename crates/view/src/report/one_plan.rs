@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::mem::take;
 
+use skep_agent::resource::Change;
 use skep_event::part::Part;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::{Cause, Finding};
-use skep_plan::plan::{Phase, PhaseName, Plan, Step};
+use skep_plan::plan::{Action, Phase, PhaseName, Plan, Step};
 use skep_stack::plan::StackPlan;
 
 use super::plan::PlanText;
@@ -199,7 +200,8 @@ fn take_open_findings(parts: &mut [Part]) -> Vec<(String, Finding)> {
 fn may_open_registries(part: &Part) -> bool {
     let Part::Hosts(plan) = part else { return false };
     plan.steps().any(|(phase, step)| {
-        matches!(phase, PhaseName::Packages | PhaseName::Engine) && step.action.of_swarm().is_none()
+        let is_setting = !matches!(step.action, Action::Swarm(_) | Action::Change(Change::Packages(_)));
+        is_setting && matches!(phase, PhaseName::Packages | PhaseName::Engine)
     })
 }
 
