@@ -102,10 +102,11 @@ pub(crate) fn power_cut(bench: &Bench, nodes: &[&str]) {
     }
 }
 
-/// The first error or warning is about the address.
+/// The first error or warning is about the address. A plan puts the worst last, so the missing registry of the lab comes before it.
 #[track_caller]
 fn names_first(run: Run, node: &str) {
-    let first = run.stdout.lines().find(|line| line.starts_with("error") || line.starts_with("warning"));
+    let mut lines = run.stdout.lines().filter(|line| !line.contains("cannot look up the image"));
+    let first = lines.find(|line| line.starts_with("error") || line.starts_with("warning"));
     assert!(first.is_some_and(|line| line.contains(&format!("{node} has the address"))), "{}", run.stdout);
     run.never("swarm leave").never("choosing a leader").never("swarm recover");
 }
