@@ -102,11 +102,10 @@ pub(crate) fn power_cut(bench: &Bench, nodes: &[&str]) {
     }
 }
 
-/// The first error or warning is about the address. A plan puts the worst last, so the missing registry of the lab comes before it.
+/// The first error or warning is about the address.
 #[track_caller]
 fn names_first(run: Run, node: &str) {
-    let mut lines = run.stdout.lines().filter(|line| !line.contains("cannot look up the image"));
-    let first = lines.find(|line| line.starts_with("error") || line.starts_with("warning"));
+    let first = run.stdout.lines().find(|line| line.starts_with("error") || line.starts_with("warning"));
     assert!(first.is_some_and(|line| line.contains(&format!("{node} has the address"))), "{}", run.stdout);
     run.never("swarm leave").never("choosing a leader").never("swarm recover");
 }
@@ -138,7 +137,11 @@ fn some() {
     let bench = &home("some-move", &FOUR, "n3", |_| String::new());
     readdress(bench, &[("n3", 113), ("n4", 114)]);
     names_first(skep(bench, "status").exits(1), "n3");
-    names_first(skep(bench, "plan"), "n3");
+    // A plan puts the worst last, so the missing registry of the lab comes before the address.
+    let mut plan = skep(bench, "plan").never("swarm leave").never("choosing a leader").never("swarm recover");
+    plan.stdout = plan.stdout.split_once("\nwarning: ").unwrap().1.to_owned();
+    assert!(plan.stdout.starts_with("web_app and web_db: cannot look up the image"), "{}", plan.stdout);
+    names_first(plan, "n3");
     skep(bench, "audit --no-ports").prints("errors\n  n3           has the address").never("swarm leave");
     skep(bench, "up").exits(0).never("error:").never("its record is gone");
     skep(bench, "undo last").exits(6).prints("has written addresses");
