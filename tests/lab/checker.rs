@@ -54,7 +54,11 @@ pub(crate) fn against_green(view: &View, hosts: &[String]) -> Option<Broken> {
     let stranger = hosts.iter().find(|host| !view.member(host).is_some_and(|member| member.is_ready));
     let stranger = stranger.map(|host| format!("{host} is not a working member"));
     let down = swarm.services.iter().find(|service| service.restarts && !view.runs(service));
-    let wrong = stranger.or(down.map(|service| format!("{} does not run", service.name)))?;
+    let down = down.map(|service| {
+        let tasks = Vec::from_iter(swarm.tasks.iter().filter(|task| task.service == service.id));
+        format!("{} does not run at {}: {tasks:#?}", service.name, jiff::Timestamp::now())
+    });
+    let wrong = stranger.or(down)?;
     Some(Rule::Truth.broken(format!("the status is green, but {wrong}")))
 }
 

@@ -286,10 +286,12 @@ impl Executor<'_> {
                 self.account(&node, |account| account.changed += 1);
                 (self.sink)(Event::StepDone { node, phase, step: place, ms: millis(time), receipt, swarm });
             }
-            Err(fault) => {
+            Err(mut fault) => {
                 locked(&self.held_back).extend(held_back_by(step, turn));
-                if turn.drained {
-                    self.swarm.give_tasks_back(&node).await;
+                if turn.drained && !self.swarm.give_tasks_back(&node).await {
+                    let drained = format!("{node} stays drained until then, or until `skep start`");
+                    let help = fault.help.as_deref().unwrap_or("fix that, and run the same command again");
+                    fault.help = Some(format!("{help}; {drained}"));
                 }
                 self.account(&node, |account| account.fault = Some(fault.clone()));
                 (self.sink)(Event::StepFailed { node, phase, step: place, fault });

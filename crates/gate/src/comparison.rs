@@ -6,6 +6,7 @@ use std::time::Duration;
 use skep_base::words::list;
 use skep_docker::{Member, MemberState, Service, SwarmSnapshot, Task};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::overlay::{self, Path};
 use skep_plan::cluster::{Finding, NextCommand};
 use skep_stack::health::Assessment;
 use skep_stack::recovery::{Recovery, has_lost_a_node, recovery, running_tasks};
@@ -67,18 +68,29 @@ pub struct Difference {
     service: Option<Service>,
     /// The node that the overlay networks have lost, if a restart of its engine may end the difference.
     cut_off: Option<NodeName>,
+    suspects: Vec<NodeName>,
 }
 
 impl From<Finding> for Difference {
     fn from(finding: Finding) -> Self {
-        Self { finding, service: None, cut_off: None }
+        Self { finding, service: None, cut_off: None, suspects: Vec::new() }
     }
 }
 
 impl Difference {
-    /// Packets of overlay networks do not pass.
-    pub fn of_overlay(finding: Finding, cut_off: Option<NodeName>) -> Self {
-        Self { cut_off, ..finding.into() }
+    /// Packets of overlay networks do not pass on these paths. None if there are none. The plan has `changed` some nodes.
+    pub fn of_overlay(blocked: &BTreeSet<Path>, changed: &BTreeSet<NodeName>) -> Option<Self> {
+        let suspects = overlay::common_ends(blocked).into_iter().cloned().collect();
+        Some(Self {
+            suspects,
+            cut_off: overlay::cut_off(blocked, changed),
+            ..overlay::blocked(blocked)?.into()
+        })
+    }
+
+    /// The nodes at which all blocked paths end.
+    pub fn suspects(&self) -> &[NodeName] {
+        &self.suspects
     }
 
     /// The node whose engine may need a restart.

@@ -60,3 +60,21 @@ pub(super) fn blocked_before() {
     bench.on("n1", &format!("iptables -D {rule}"));
     assert_eq!(lasting(60, || (!overlay_passes(bench, "n1", "n2")).then_some(())), None);
 }
+
+/// The rule stands in for an engine that the others have lost: one start of the engine adds it, and the next one removes it.
+pub(super) fn lost_after_a_restart() {
+    let bench = &Bench::with_engine("effect-lost", 2);
+    bench.inventory(&NODES[..2], "");
+    skep(bench, "up").exits(0);
+    let rule = "INPUT -p udp --dport 4789 -j DROP";
+    let unit = format!("[Service]\nExecStartPre=sh -c 'iptables -D {rule} || iptables -I {rule}'");
+    let folder = "/etc/systemd/system/docker.service.d";
+    bench.on(
+        "n2",
+        &format!("mkdir -p {folder}; echo \"{unit}\" >{folder}/lose.conf; systemctl daemon-reload"),
+    );
+    bench.inventory(&NODES[..2], "engine: {options: {log-level: warn}}\n");
+    skep(bench, "up --limit n2").exits(0).says("restarting its engine once more");
+    assert!(overlay_passes(bench, "n1", "n2"));
+    assert_eq!(printed(bench, "n1", "docker node ls --format '{{.Availability}}' | xargs"), "Active Active");
+}

@@ -65,6 +65,14 @@ fn restarts_engine(action: &Action) -> bool {
     action.on_tasks() == TaskEffect::StopsEngine(Absence::Step)
 }
 
+fn first_as_fault(differences: &[Difference]) -> Result<(), Fault> {
+    let Some(Difference { finding, .. }) = differences.first() else { return Ok(()) };
+    Err(match &finding.service {
+        Some(service) => Fault::new(&service.name, &service.statement).help(finding.help()),
+        None => Fault::new("swarm", &finding.message).help(finding.help()),
+    })
+}
+
 impl Executor<'_> {
     /// A path that is blocked already must not keep a plan from restarting engines.
     pub(super) async fn try_paths_before(&self) {
@@ -90,12 +98,27 @@ impl Executor<'_> {
 
     /// Fails the step of a node at the first difference.
     pub(super) async fn compare_in_turn(&self, node: &NodeName, moment: Moment) -> Result<(), Fault> {
-        let differences = Box::pin(self.compare(node, moment)).await;
-        let Some(Difference { finding, .. }) = differences.first() else { return Ok(()) };
-        Err(match &finding.service {
-            Some(service) => Fault::new(&service.name, &service.statement).help(finding.help()),
-            None => Fault::new("swarm", &finding.message).help(finding.help()),
-        })
+        first_as_fault(&Box::pin(self.compare(node, moment)).await)
+    }
+
+    /// Ends the turn of a drained node. Now and then, an engine that has restarted stays out of the overlay networks until it
+    /// restarts again. The plan has shown a drain and a restart of this node, so it gets one more of each.
+    pub(super) async fn end_turn(&self, node: &NodeName, node_id: &str) -> Result<(), Fault> {
+        self.undrain(node, node_id).await?;
+        let differences = Box::pin(self.compare(node, Moment::AllAreBack)).await;
+        let is_cut_off = differences.iter().any(|difference| difference.suspects().contains(node));
+        if !is_cut_off || !locked(&self.baseline.restarted).contains(node) || self.stop.is_asked() {
+            return first_as_fault(&differences);
+        }
+        self.resumed(
+            self.session(node)?,
+            "no packets of overlay networks pass; restarting its engine once more",
+        );
+        self.drain(node, node_id).await?;
+        self.restart_member(node, node_id).await?;
+        locked(&self.baseline.untried).insert(node.clone());
+        self.undrain(node, node_id).await?;
+        self.compare_in_turn(node, Moment::AllAreBack).await
     }
 
     /// A step that has failed says more than its effects do, and after a shutdown nothing answers.
@@ -160,7 +183,7 @@ impl Executor<'_> {
         }
         let limit = if has_restarted { AFTER_A_RESTART } else { AFTER_A_JOIN };
         let blocked = self.await_paths(&senders, &up, &known, limit).await;
-        Some(Difference::of_overlay(overlay::blocked(&blocked)?, overlay::cut_off(&blocked, &senders)))
+        Difference::of_overlay(&blocked, &senders)
     }
 
     async fn members_that_are_up(&self, node: &NodeName) -> Result<BTreeSet<NodeName>, Fault> {

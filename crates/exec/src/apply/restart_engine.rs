@@ -23,6 +23,11 @@ impl Executor<'_> {
         if self.through(node, is_ready_again).await? {
             return Ok(());
         }
+        self.restart_member(node, node_id).await
+    }
+
+    /// Restarts the engine, and waits until its member is back.
+    pub(super) async fn restart_member(&self, node: &NodeName, node_id: &str) -> Result<(), Fault> {
         self.swarm.before_restart(node).await;
         self.change(node, &Change::Daemon(daemon::Change::restart())).await?;
         self.await_member(node, Some(node_id)).await

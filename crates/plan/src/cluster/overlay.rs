@@ -33,7 +33,7 @@ pub fn peers(node: &NodeName, all: &BTreeSet<NodeName>) -> Vec<NodeName> {
 }
 
 /// The nodes at which all these paths end.
-fn common_ends(paths: &BTreeSet<Path>) -> Vec<&NodeName> {
+pub fn common_ends(paths: &BTreeSet<Path>) -> Vec<&NodeName> {
     let ends = paths.first().into_iter().flat_map(Path::ends);
     ends.filter(|node| paths.iter().all(|path| path.ends().contains(node))).collect()
 }

@@ -84,17 +84,8 @@ impl Executor<'_> {
                 };
                 self.tell(node, forget).await
             }
-            Drain { node_id } => {
-                self.note_services(node).await?;
-                self.tell(node, async |manager| manager.vacate(node_id).await).await?;
-                swarm.drained.lock().await.insert(node.clone());
-                self.compare_in_turn(node, Moment::NodeIsAway).await.map(|()| None)
-            }
-            Undrain { node_id } => {
-                swarm.drained.lock().await.remove(node);
-                self.tell(node, async |manager| manager.undrain(node_id).await).await?;
-                self.compare_in_turn(node, Moment::AllAreBack).await.map(|()| None)
-            }
+            Drain { node_id } => self.drain(node, node_id).await.map(|()| None),
+            Undrain { node_id } => Box::pin(self.end_turn(node, node_id)).await.map(|()| None),
             SetAvailability { node_id, availability, .. } => {
                 self.tell(node, async |manager| manager.set_availability(node_id, availability).await).await
             }
@@ -178,5 +169,17 @@ impl Executor<'_> {
     /// The same, if an undo needs nothing of the answer.
     async fn tell<T>(&self, node: &NodeName, request: impl AsyncFn(&Engine) -> Result<T, Error>) -> Done {
         self.ask(node, request).await.map(|_| None)
+    }
+
+    pub(in crate::apply) async fn drain(&self, node: &NodeName, node_id: &str) -> Result<(), Fault> {
+        self.note_services(node).await?;
+        self.tell(node, async |manager| manager.vacate(node_id).await).await?;
+        self.swarm.drained.lock().await.insert(node.clone());
+        self.compare_in_turn(node, Moment::NodeIsAway).await
+    }
+
+    pub(in crate::apply) async fn undrain(&self, node: &NodeName, node_id: &str) -> Result<(), Fault> {
+        self.swarm.drained.lock().await.remove(node);
+        self.tell(node, async |manager| manager.undrain(node_id).await).await.map(drop)
     }
 }

@@ -44,16 +44,15 @@ impl SwarmExecutor<'_> {
         self.member_id(node).await
     }
 
-    /// Makes a node available again if it was drained for a change that then failed, and its engine still runs.
-    pub(in crate::apply) async fn give_tasks_back(&self, node: &NodeName) {
+    /// Makes a node available again if it was drained for a change that then failed, and its engine still runs. Returns
+    /// false if it stays drained. The next run makes it available then.
+    pub(in crate::apply) async fn give_tasks_back(&self, node: &NodeName) -> bool {
         if !self.drained.lock().await.remove(node) {
-            return;
+            return true;
         }
-        let Some(member) = self.member_id(node).await else { return };
-        if let Ok((_, manager)) = self.manager(node, false).await {
-            // If that fails too, the next run does it.
-            let _ = manager.undrain(&member).await;
-        }
+        let Some(member) = self.member_id(node).await else { return false };
+        let Ok((_, manager)) = self.manager(node, false).await else { return false };
+        manager.undrain(&member).await.is_ok()
     }
 
     /// Waits until a node is the same `member` of the swarm as before its engine was restarted. Only then may the next
