@@ -57,12 +57,14 @@ pub(crate) async fn save(
     let lookalike = output::check(&path)?;
     let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
     let common = &common.with_one_plan();
-    if let Some(dialogue) = common.open_dialogue() {
-        dialogue.foresee(Vec::from_iter(later::second_copy(&inventory)));
-    }
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmBackup, &[]).await?;
     let plan = |view: &ClusterView<'_>| {
         let mut plan = rescue::backup(view);
+        if let Some(dialogue) = common.open_dialogue()
+            && let Some(second_copy) = saving_node(&plan).and_then(|node| swarm_file::plan(view, node))
+        {
+            dialogue.foresee(vec![second_copy.into()]);
+        }
         if let Some(earlier) = &lookalike {
             plan.warn([Finding::warning(format!(
                 "{} exists, and skep cannot tell that it is an earlier backup, so that file is kept as {}",
@@ -74,8 +76,7 @@ pub(crate) async fn save(
     };
     let Some(plan) = execute::propose(&mut flow, DO_THIS, plan).await else { return Ok(flow.end().await) };
     let mut fetched = None;
-    if let Some((node, _)) = plan.swarm_actions().find(|(_, it)| matches!(it, SwarmAction::SaveState { .. }))
-    {
+    if let Some(node) = saving_node(&plan) {
         execute::steps(&mut flow, &plan).await;
         if flow.is_well() {
             fetched = Some(fetch(flow.connections(), node).await);
@@ -97,6 +98,12 @@ pub(crate) async fn save(
         size.div_ceil(1024)
     ));
     Ok(code)
+}
+
+/// The manager that copies its state.
+fn saving_node(plan: &Plan) -> Option<&NodeName> {
+    let (node, _) = plan.swarm_actions().find(|(_, it)| matches!(it, SwarmAction::SaveState { .. }))?;
+    Some(node)
 }
 
 /// Returns the size of the file too.

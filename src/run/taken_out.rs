@@ -1,8 +1,8 @@
 //! Warns of what stays in effect although its key has left the inventory.
 
-use skep_plan::cluster::Finding;
 use skep_plan::cluster::lasting::Lasting;
 use skep_plan::cluster::revisions::Revisions;
+use skep_plan::cluster::{ClusterView, Finding};
 use skep_stack::plan::of_stack;
 
 use crate::run::connections::Connections;
@@ -27,4 +27,11 @@ pub(crate) async fn warnings(connections: Connections<'_>) -> Vec<Finding> {
         effects.retain(|(effect, _)| !matches!(effect, Lasting::Stack(stack) if is_removed(stack)));
     }
     effects.iter().map(|(effect, nodes)| effect.warning(nodes)).collect()
+}
+
+/// Whether these warnings name a stack.
+pub(crate) fn names_stack(view: &ClusterView<'_>, stack: &str) -> bool {
+    let Some(roster) = &view.membership().ours else { return false };
+    let effects = Vec::from_iter(Revisions::of(&roster.cluster).lasting().taken_out(view.inventory));
+    effects.iter().any(|(effect, _)| matches!(effect, Lasting::Stack(own) if own == stack))
 }

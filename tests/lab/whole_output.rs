@@ -51,7 +51,11 @@ impl Home<'_> {
             NODE,
             "apt-get update -q && apt-get install -qy --no-install-recommends git; install -d -o pi /backup",
         );
-        let mut script = fixture("home.sh").replace("NETWORK", &self.network());
+        bench.on(NODE, &format!("cat >/srv/idle.pl <<'END'\n{}END", fixture("idle.pl")));
+        bench.on(NODE, "systemd-run --quiet busybox httpd -f -p 8000 -h /srv");
+        let sum = bench.on(NODE, "sha256sum /srv/idle.pl");
+        let mut script =
+            fixture("home.sh").replace("NETWORK", &self.network()).replace("PLUGIN_SUM", &sum[..64]);
         for (number, node) in [NODE].iter().chain(&BOARDS).chain(&NEW_BOARDS).enumerate() {
             script = script.replace(&format!("ADDRESS{number}"), &bench.address(node));
         }
@@ -72,6 +76,7 @@ impl Home<'_> {
         assert!(first.starts_with(&plan), "`skep up` shows the same plan");
         assert_eq!(first.matches("[y/N]").count(), 1);
         assert_eq!(self.bench.on(BOARDS[0], REPLICAS).trim(), "web_app 3/3 web_db 1/1 web_sensor 1/1");
+        self.bench.on(BOARDS[1], "docker info -f '{{.Plugins.Volume}}' | grep -w idle");
         self.bench.on(BOARDS[2], &format!("echo kept >{ROWS}"));
 
         let key = self.bench.on(BOARDS[0], "cat /etc/skep/serve/key.pub");

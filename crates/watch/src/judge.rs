@@ -15,6 +15,7 @@ use skep_plan::cluster::{
     BACKUP_LABEL, ClusterView, Finding, NextCommand, Severity, hardware, open_hosts, restoring, volume_labels,
 };
 use skep_plan::plan::{self, firewall};
+use skep_plan::rules::kernel;
 use skep_stack::health::Condition;
 use skep_stack::ledger::Ledger;
 use skep_stack::plan::of_stack;
@@ -155,7 +156,12 @@ fn missing_stacks<'a>(
 ) -> impl Iterator<Item = Finding> + 'a {
     let stacks = view.inventory.stacks.iter();
     stacks.filter(|stack| of_stack(&swarm.services, &stack.name).next().is_none()).map(|stack| {
-        Finding::warning(format!("the stack {} is in the inventory, but does not run", stack.name))
+        let message = format!("the stack {} is in the inventory, but does not run", stack.name);
+        if let Some(cause) = kernel::nfs_problems(view).into_iter().next() {
+            let message = format!("{message}, and waits for the shares: {}", cause.message);
+            return Finding::warning(message).remedy(format!("{}; then `skep up`", cause.help()));
+        }
+        Finding::warning(message)
             .remedy("`skep up` deploys it; if it should not run, take it out of `stacks`")
             .cured_by(NextCommand::up("deploys it"))
     })

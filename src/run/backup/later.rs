@@ -1,18 +1,9 @@
-//! The later parts of a backup, a restore or a recovery of the swarm, as its one plan shows them.
+//! The later parts of a restore or a recovery of the swarm, as its one plan shows them.
 
 use skep_base::words::list;
 use skep_event::part::{Intention, Part};
 use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::plan::Action;
 use skep_plan::plan::PhaseName::{Backup, Firewall, Floating, Labels, Serve, Swarm};
-use skep_plan::plan::backup::BackupAction;
-
-/// With `backup`, the file also goes to the backups of the volumes.
-pub(super) fn second_copy(inventory: &Inventory) -> Option<Part> {
-    inventory.backup.as_ref()?;
-    let title = Action::Backup(BackupAction::KeepSwarm).describe().title;
-    Some(Part::Intended(Intention { phases: vec![Backup], ..Intention::new("backup", Vec::new(), title) }))
-}
 
 /// The start of the swarm. `backup` has its time and its node, if it can be read before the machines are set up.
 pub(super) fn revival(backup: Option<(&str, NodeName)>) -> Part {
@@ -31,6 +22,10 @@ pub(super) fn rest(inventory: &Inventory) -> Vec<Part> {
     let line = |heading, title: &str| Intention::new(heading, Vec::new(), title);
     let members = line("swarm", "let the other nodes join, with their roles and labels");
     let mut all = vec![Intention { phases: vec![Firewall, Backup, Swarm, Labels, Floating], ..members }];
+    let plugins = Vec::from_iter(inventory.plugins.iter().map(|plugin| &plugin.name));
+    if !plugins.is_empty() {
+        all.push(line("plugins", &format!("install {}", list(&plugins))));
+    }
     let stacks = Vec::from_iter(inventory.stacks.iter().map(|stack| stack.name.clone()));
     if !stacks.is_empty() {
         let deploy = line("stacks", &format!("deploy {} from your files", list(&stacks)));

@@ -20,6 +20,7 @@ use crate::run::connections::Connections;
 use crate::run::execute;
 use crate::run::manager;
 use crate::run::options::Caller;
+use crate::run::taken_out;
 use crate::run::workflow::Workflow;
 
 /// Pins services to the machines that have got their volumes back. Returns whether that is done.
@@ -69,8 +70,12 @@ pub(crate) async fn plan_for_others(connections: Connections<'_>) -> Option<Plan
     let swarm = manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok()?;
     let mut others = renames::outside(&swarm, inventory);
     others.retain(|name| inventory.stacks.iter().all(|stack| stack.was.as_deref() != Some(name)));
-    if let Some(first) = others.first().filter(|_| !inventory.stacks.is_empty()) {
-        let names = list(&Vec::from_iter(&others));
+    let unnamed =
+        Vec::from_iter(others.iter().filter(|stack| !taken_out::names_stack(&connections.view(), stack)));
+    if let Some(first) = unnamed.first()
+        && !inventory.stacks.is_empty()
+    {
+        let names = list(&unnamed);
         connections.run.note(&format!(
             "not in the inventory, but still running: {names}; `skep stack import {first}` adds a stack, and `skep stack rm {first}` removes it"
         ));

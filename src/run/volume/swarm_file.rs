@@ -8,6 +8,7 @@ use skep_agent::host::Fault;
 use skep_event::Command;
 use skep_exec::apply::backup::stored_swarm;
 use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::ClusterView;
 use skep_plan::cluster::volume_backups::age;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
@@ -20,18 +21,22 @@ use crate::run::inputs::choices;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 
-/// Stores the file in the repository of a manager, if the backups are set up there.
+/// The plan that stores the file in the repository of a manager. None if the backups are not set up there.
+pub(in crate::run) fn plan(view: &ClusterView<'_>, node: &NodeName) -> Option<Plan> {
+    view.hosts.get(node)?.facts.backup.as_ref()?;
+    let step = Step { node: node.clone(), action: Action::Backup(BackupAction::KeepSwarm) };
+    Some(Plan::of(PhaseName::Backup, vec![step]))
+}
+
+/// Executes that plan.
 pub(in crate::run) async fn keep(
     flow: &mut Workflow<'_>,
     node: &NodeName,
     content: &[u8],
 ) -> Result<(), Fault> {
-    if flow.fleet.hosts.get(node).is_none_or(|host| host.facts.backup.is_none()) {
-        return Ok(());
-    }
+    let Some(plan) = plan(&flow.view(), node) else { return Ok(()) };
     flow.fleet.sessions[node].send_file(&format!("{JOBS}/{SWARM_FILE}"), content).await?;
-    let step = Step { node: node.clone(), action: Action::Backup(BackupAction::KeepSwarm) };
-    execute::unasked(flow, Plan::of(PhaseName::Backup, vec![step])).await;
+    execute::unasked(flow, plan).await;
     Ok(())
 }
 

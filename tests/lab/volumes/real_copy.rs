@@ -117,7 +117,8 @@ fn a_stack_is_renamed(bench: &Bench) {
     store::inventory(bench, &NODES, "{site: {files: [web.yml]}}", "");
     skep(bench, "plan")
         .prints("write `was: web` under `stacks.site`")
-        .says("not in the inventory, but still running: web");
+        .prints("the stack web has left the inventory, but its services keep running")
+        .never("not in the inventory, but still running");
     store::inventory(bench, &NODES, "{site: {files: [web.yml], was: web}}", "");
     skep(bench, "up").exits(0).prints("remove  service web_db");
     shows(bench, "n2", "site_db", "second");

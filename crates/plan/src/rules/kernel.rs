@@ -37,7 +37,7 @@ fn lacks(facts: &Facts, option: &str) -> bool {
 }
 
 /// Reports nodes whose kernel lacks options for the NFS shares in the inventory.
-pub(crate) fn nfs_problems(view: &ClusterView<'_>) -> Vec<Finding> {
+pub fn nfs_problems(view: &ClusterView<'_>) -> Vec<Finding> {
     let help = "boot a kernel with NFS (Debian's and Armbian's have it), or remove the node from `shares`";
     lacking(view, "skep does not set up NFS there", help, |node, host| {
         missing_nfs(view.inventory, node, &host.facts)

@@ -10,7 +10,7 @@ use skep_plan::plan::PhaseName;
 use super::plain::Line;
 use super::printer::Printer;
 use super::seen::Nodes;
-use super::summary::{self, Details};
+use super::summary::{self, Details, StackResults};
 
 /// The exit codes of a run that has done all that it could: 5 only says that some nodes are off.
 const WELL: [u8; 2] = [0, 5];
@@ -32,8 +32,7 @@ pub(super) struct Ending {
     /// The nodes on which a plan has said that something cannot be done.
     incomplete: BTreeSet<NodeName>,
     failed: BTreeSet<NodeName>,
-    /// The stacks whose plans had something to do.
-    stacks: BTreeSet<String>,
+    stacks: StackResults,
 }
 
 impl Ending {
@@ -42,7 +41,11 @@ impl Ending {
             Event::Planned { plan } => {
                 self.incomplete.extend(plan.problems.iter().flat_map(|it| it.nodes.clone()))
             }
-            Event::StackPlanned { plan } if !plan.is_empty() => drop(self.stacks.insert(plan.stack.clone())),
+            Event::StackPlanned { plan } if !plan.is_empty() => {
+                self.stacks.changed.insert(plan.stack.clone());
+            }
+            Event::ServiceDone { service, .. } => drop(self.stacks.running.insert(service.clone())),
+            Event::ServiceFailed { service, .. } => drop(self.stacks.failed.insert(service.clone())),
             Event::StepFailed { node, .. } => drop(self.failed.insert(node.clone())),
             Event::PhaseDone { phase, ms } => self.phases.push((*phase, *ms)),
             _ => {}
@@ -71,9 +74,9 @@ impl Ending {
         }
         let incomplete = &self.incomplete - &self.failed;
         let details = Details { phases: self.phases, obstacles: nodes.obstacles.clone(), incomplete };
-        let deployed = if nodes.plan_is_result { 0 } else { self.stacks.len() };
+        let stacks = if nodes.plan_is_result { StackResults::default() } else { self.stacks };
         let table = summary::table(&summary, &details, printer.stdout())
-            .or_else(|| summary::of_stacks(&summary, deployed, printer.stdout()));
+            .or_else(|| summary::of_stacks(&summary, &stacks, printer.stdout()));
         lines.extend(table.map(|table| Line::Out(format!("\n{table}"))));
         lines.extend(self.remark.map(Line::Out));
         let failures = summary::failures(&summary, nodes, printer.stderr());

@@ -290,4 +290,16 @@ mod tests {
         let text = gathered(vec![hosts.into(), new_stack().into()]).present(&three(), PLAIN);
         assert!(text.ends_with("; the stacks wait until no error is left."), "{text}");
     }
+
+    #[test]
+    fn an_idle_run_has_five_lines_with_a_lasting_condition_and_a_silent_registry() {
+        let hosts = Plan {
+            warnings: vec![Finding::warning("one").standing(Standing::OneManager)],
+            ..Plan::default()
+        };
+        let silent = Finding::of_service("web_app", "no registry", "start it").caused_by(Cause::Registry);
+        let stack = StackPlan { warnings: vec![silent], ..StackPlan::of("web") };
+        let text = gathered(vec![hosts.into(), stack.into()]).conclude(true, &three(), PLAIN);
+        assert_eq!(text.lines().count(), 5, "{text}");
+    }
 }

@@ -39,7 +39,9 @@ impl PlanText {
     pub(super) fn whole(&self, nodes: &Nodes, surface: &Surface) -> String {
         let mut blocks = self.blocks(nodes, surface);
         blocks.push(verdict::verdict(&self.parts, nodes, surface));
-        blocks.join("\n\n")
+        // Without steps and errors, there is nothing to set apart.
+        let is_idle = self.steps(nodes, surface).is_empty() && self.findings(nodes).1.is_empty();
+        blocks.join(if is_idle && !surface.verbose { "\n" } else { "\n\n" })
     }
 
     /// Everything above the last line.

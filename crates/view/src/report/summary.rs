@@ -48,13 +48,33 @@ pub(super) fn table(summary: &Summary, details: &Details, surface: &Surface) -> 
     Some(lines.join("\n"))
 }
 
-/// The line for a run on hosts that has changed only stacks. A command for one stack has no nodes, and ends with its services.
-pub(super) fn of_stacks(summary: &Summary, stacks: usize, surface: &Surface) -> Option<String> {
-    if stacks == 0 || summary.exit_code != 0 || summary.nodes.is_empty() {
+/// What a run has done in stacks.
+#[derive(Debug, Default)]
+pub(super) struct StackResults {
+    /// The stacks whose plans had something to do.
+    pub(super) changed: BTreeSet<String>,
+    /// The services for which it has waited until they ran.
+    pub(super) running: BTreeSet<String>,
+    pub(super) failed: BTreeSet<String>,
+}
+
+/// The line for a run on hosts that has worked only on stacks. A command for one stack has no nodes, and ends with its services.
+pub(super) fn of_stacks(summary: &Summary, stacks: &StackResults, surface: &Surface) -> Option<String> {
+    if summary.nodes.is_empty() {
         return None;
     }
-    let done = surface.paint(Tone::Good, "Done");
-    Some(format!("{done}: {} changed, in {}.", count(stacks, "stack"), duration(summary.ms)))
+    let time = duration(summary.ms);
+    if summary.exit_code != 0 {
+        let failed = count(stacks.failed.len(), "service");
+        let line = format!("{}: {failed} failed, in {time}.", surface.paint(Tone::Bad, "Incomplete"));
+        return (!stacks.failed.is_empty()).then_some(line);
+    }
+    let work = match (stacks.changed.len(), stacks.running.len()) {
+        (0, 0) => return None,
+        (0, services) => format!("waited for {}", count(services, "service")),
+        (changed, _) => format!("{} changed", count(changed, "stack")),
+    };
+    Some(format!("{}: {work}, in {time}.", surface.paint(Tone::Good, "Done")))
 }
 
 fn nodes_table(summary: &Summary, details: &Details, surface: &Surface) -> String {
@@ -315,5 +335,18 @@ mod tests {
             ["n1", "n2"].map(|node| (NodeName::from(node), Fault::new(node, "it is busy").help("wait")));
         let blocks = fold(Level::Error, faults.iter().map(|(node, fault)| (node, fault)), &Surface::PLAIN);
         assert_eq!(blocks, ["error: n1 n2: it is busy\n  help: wait"]);
+    }
+
+    #[test]
+    fn a_run_that_has_only_waited_for_services_has_a_summary() {
+        let line = |code, stacks| {
+            of_stacks(&summary(code, vec![ended("n1", Outcome::Ok, 0, 0)]), &stacks, &Surface::PLAIN)
+        };
+        let one = || BTreeSet::from(["web_db".to_owned()]);
+        let waited = line(0, StackResults { running: one(), ..StackResults::default() });
+        assert!(waited.unwrap().starts_with("Done: waited for 1 service, in "));
+        let failed = line(1, StackResults { failed: one(), ..StackResults::default() });
+        assert!(failed.unwrap().starts_with("Incomplete: 1 service failed, in "));
+        assert_eq!(line(0, StackResults::default()), None);
     }
 }
