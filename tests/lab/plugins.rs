@@ -138,12 +138,18 @@ fn plugins() {
     assert!(bench.on("n1", reference).contains("shelf:next true"));
     with("").exits(0).prints("the plugin shelf is not in the inventory, but stays for other_web");
     bench.skep(&["stack", "rm", "other", "third", "--yes"]).exits(0);
+    // The restart by hand and the failed turn have ended tasks. `prune` would remove the container of one that is about to start.
+    let managed_tasks = "docker ps -qf name=managed_web | wc -l";
+    for node in ["n1", "n2"] {
+        bench.settles_to(node, managed_tasks, "1");
+    }
     for node in ["n1", "n2"] {
         bench.succeeds_on(node, "docker container prune -f; docker volume rm -f other_data third_data");
     }
     with("").exits(0).prints("remove the volume plugin own").prints("remove the volume plugin shelf");
     let left = "ls /etc/systemd/system /etc/skep | grep -c plugin; docker plugin ls -q | wc -l";
     assert_eq!(bench.on("n2", left), "0\n1\n");
+    assert_eq!(["n1", "n2"].map(|node| bench.on(node, managed_tasks)), ["1\n"; 2]);
 }
 
 fn wrong_name() {
