@@ -10,6 +10,7 @@ pub mod kernel_options;
 pub mod network;
 pub mod own_mounts;
 pub mod port_holders;
+pub mod projects;
 mod read;
 pub mod storage;
 pub mod surroundings;
@@ -132,7 +133,10 @@ impl Facts {
                 kernel,
                 network,
                 storage,
-                surroundings,
+                surroundings: Surroundings {
+                    projects: projects::Projects::read(host, &engine),
+                    ..surroundings
+                },
                 inspection: None,
                 usage: None,
                 backup: Installed::read(host).map(Box::new),

@@ -66,7 +66,7 @@ async fn from_running(common: &Common, host: &HostArg) -> Result<u8, Failure> {
     ));
     let adopt = adopt.map(|id| format!(" --adopt {id}")).unwrap_or_default();
     printer.note(&format!(
-        "check the inventory, then run `skep up{adopt}`, which shows its plan first, and `skep stack import`"
+        "check the inventory, then run `skep stack import --all`, and `skep up{adopt}`, which shows its plan first"
     ));
     Ok(exit::OK)
 }

@@ -1,6 +1,6 @@
 //! One connection to each node, however many steps of a workflow need it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 
@@ -32,6 +32,8 @@ pub(crate) struct Access {
     later: Mutex<BTreeMap<NodeName, Result<Arc<HostSession>, Fault>>>,
     /// The way to the nodes if `skep serve` may not change hosts.
     pub(crate) limited: Option<Rc<dyn AgentCommands>>,
+    /// The nodes on which it may do everything all the same, because they have Compose projects.
+    pub(crate) unlimited: BTreeSet<NodeName>,
     /// Whether a node reaches a registry. Each is asked once in a run.
     pub(super) registries: Mutex<BTreeMap<(NodeName, String), bool>>,
 }
@@ -82,7 +84,9 @@ impl<'a> Connections<'a> {
     async fn connect(&self, nodes: &[Node]) {
         let is_new = |node: &&Node| {
             let is_lost = |known: &Result<Arc<HostSession>, _>| known.as_ref().is_ok_and(|it| it.is_gone());
-            self.run.common.caller != Caller::ServeAlone
+            let has_login =
+                self.run.common.caller != Caller::ServeAlone || self.access.unlimited.contains(&node.name);
+            has_login
                 && self.first_session(&node.name).is_none()
                 && !self.fleet.unreachable.contains_key(&node.name)
                 && locked(&self.access.later).get(&node.name).is_none_or(is_lost)

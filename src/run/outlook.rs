@@ -61,5 +61,9 @@ pub(crate) fn intended_plugins(Connections { run, fleet, .. }: Connections<'_>) 
     if nodes.is_empty() || names.is_empty() {
         return None;
     }
-    Some(Part::Intended(Intention::new("plugins", nodes, format!("install {}", list(&names)))))
+    let steps = nodes.len() * names.len();
+    Some(Part::Intended(Intention {
+        steps,
+        ..Intention::new("plugins", nodes, format!("install {}", list(&names)))
+    }))
 }

@@ -1,5 +1,6 @@
 //! Deploys stacks: reads their files, compares, asks, deploys, waits.
 
+pub(crate) mod compose;
 pub(crate) mod containers;
 pub(crate) mod deploy;
 pub(crate) mod exec;

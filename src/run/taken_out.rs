@@ -3,6 +3,7 @@
 use skep_plan::cluster::lasting::Lasting;
 use skep_plan::cluster::revisions::Revisions;
 use skep_plan::cluster::{ClusterView, Finding};
+use skep_stack::compose;
 use skep_stack::plan::of_stack;
 
 use crate::run::connections::Connections;
@@ -23,7 +24,9 @@ pub(crate) async fn warnings(connections: Connections<'_>) -> Vec<Finding> {
         && let Some(manager) = manager::of(run, connections.fleet)
         && let Ok(swarm) = manager.task_snapshot().await
     {
-        let is_removed = |stack: &str| of_stack(&swarm.services, stack).next().is_none();
+        let is_removed = |stack: &str| {
+            of_stack(&swarm.services, stack).next().is_none() && compose::members(stack, &swarm).is_empty()
+        };
         effects.retain(|(effect, _)| !matches!(effect, Lasting::Stack(stack) if is_removed(stack)));
     }
     effects.iter().map(|(effect, nodes)| effect.warning(nodes)).collect()

@@ -7,6 +7,8 @@ use ring::hmac::{self, Key};
 use serde_json::json;
 use skep_agent::host::hex;
 use skep_docker::ConfigKind;
+use skep_inventory::Inventory;
+use skep_stack::compose::Document;
 use skep_stack::convert::{Content, FileObject, Service, Stack};
 use skep_stack::load::Project;
 
@@ -21,7 +23,15 @@ pub(super) fn keyed_sum(key: &Key, parts: impl IntoIterator<Item = Vec<u8>>) -> 
 }
 
 /// A sum of each service with its configs and secrets, by its name in the files.
-pub(super) fn of(key: &Key, (project, stack): &(Project, Stack)) -> BTreeMap<String, String> {
+pub(super) fn of(
+    key: &Key,
+    (project, stack): &(Project, Stack),
+    inventory: &Inventory,
+) -> BTreeMap<String, String> {
+    // A specification lacks what only Compose can do.
+    let for_compose = inventory
+        .compose_on(&stack.name)
+        .map(|node| format!("{node} {}", Document::of(project, &inventory.files).text()));
     let sum = |service: &Service| {
         let used = |kind, object: &FileObject| {
             service.spec().template().uses(kind).any(|(name, _)| name == object.name)
@@ -31,7 +41,10 @@ pub(super) fn of(key: &Key, (project, stack): &(Project, Stack)) -> BTreeMap<Str
         let objects = configs
             .chain(secrets)
             .flat_map(|object| [json!(object.driver).to_string().into(), source(project, object)]);
-        keyed_sum(key, objects.chain([service.spec.to_string().into_bytes()]))
+        keyed_sum(
+            key,
+            objects.chain([for_compose.clone().unwrap_or_else(|| service.spec.to_string()).into_bytes()]),
+        )
     };
     stack.services.iter().map(|service| (service.key.clone(), sum(service))).collect()
 }

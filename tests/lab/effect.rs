@@ -2,7 +2,7 @@
 
 mod networks;
 mod placed;
-mod upgrades;
+pub(crate) mod upgrades;
 mod wrapper;
 
 use std::fs;

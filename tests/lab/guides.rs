@@ -1,6 +1,6 @@
 //! The example that opens each guide, on the boards of the first hour.
 
-mod https;
+pub(crate) mod https;
 mod one_board;
 
 use std::fs;
@@ -101,5 +101,6 @@ fn docker_host() {
         key.trim()
     );
     bench.on(BOARDS[0], &host);
-    assert_eq!(differences(laptop.follow_page(include_str!("../../docs/import.md"), "")), [""; 0]);
+    let follow = |heading| laptop.follow_page(include_str!("../../docs/import.md"), heading);
+    assert_eq!(differences(["", "From Compose into the swarm"].map(follow).concat()), [""; 0]);
 }

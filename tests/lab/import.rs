@@ -1,6 +1,6 @@
 //! `skep stack import`, of what Docker's own commands have started.
 
-mod containers;
+pub(crate) mod containers;
 mod harmless;
 mod postgres;
 

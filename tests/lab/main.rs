@@ -49,6 +49,7 @@ mod plugins;
 mod power;
 mod privilege;
 mod processes;
+mod projects;
 mod random;
 mod reached;
 mod registry;
@@ -91,6 +92,7 @@ fn main() -> ExitCode {
         hardware::trials(),
         gate::trials(),
         effect::trials(),
+        projects::trials(),
         only_own::trials(),
         systems::trials(),
         watch::trials(),

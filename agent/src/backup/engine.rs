@@ -39,8 +39,9 @@ impl LocalEngine<'_> {
     /// A running container of a service.
     pub(super) fn task_of(self, service: &str) -> Result<Option<String>, Fault> {
         let containers = self.get("/containers/json")?;
+        let is_it = |(project, key): (&str, &str)| format!("{project}_{key}") == service;
         Ok(Container::all(&containers)
-            .find(|one| one.service() == Some(service))
+            .find(|one| one.service() == Some(service) || one.place_in_compose().is_some_and(is_it))
             .map(|one| one.id().to_owned()))
     }
 

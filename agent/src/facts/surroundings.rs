@@ -9,6 +9,7 @@ use super::Facts;
 use super::floating::Floating;
 use super::hardware::Hardware;
 use super::inspection::network::{Route, read_ipv4, resolvers};
+use super::projects::Projects;
 use crate::host::Host;
 
 /// The networks and name servers that a host reaches.
@@ -25,6 +26,9 @@ pub struct Surroundings {
     /// Its disks and devices. An audit has them here too.
     #[serde(skip_serializing_if = "Hardware::is_empty")]
     pub hardware: Hardware,
+    /// Its Compose projects. An audit has them here too.
+    #[serde(skip_serializing_if = "Projects::is_empty")]
+    pub projects: Projects,
     /// Whether it has skep's firewall, and that does not run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub firewall_is_off: bool,

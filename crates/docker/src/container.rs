@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::Labels;
 use crate::json::{items, owned, text, texts};
-use crate::labels::SERVICE;
+use crate::labels::{COMPOSE_HASH, COMPOSE_PROJECT, SERVICE};
 
 states! {
     /// What a container does.
@@ -38,6 +38,7 @@ pub struct Container {
     ports: Value,
     networks: Value,
     mounts: Value,
+    network_mode: String,
 }
 
 impl From<&Value> for Container {
@@ -56,6 +57,7 @@ impl From<&Value> for Container {
             ports: json["Ports"].clone(),
             networks: json["NetworkSettings"]["Networks"].clone(),
             mounts: json["Mounts"].clone(),
+            network_mode: owned(&json["HostConfig"]["NetworkMode"]),
         }
     }
 }
@@ -84,6 +86,36 @@ impl Container {
     /// Its service. None if it is not a task.
     pub fn service(&self) -> Option<&str> {
         self.labels().get(SERVICE)
+    }
+
+    /// Its Compose project, and its service there. None if `docker compose up` has not made it.
+    pub fn place_in_compose(&self) -> Option<(&str, &str)> {
+        let labels = self.labels();
+        labels.get(COMPOSE_HASH)?;
+        if labels.get("com.docker.compose.oneoff") == Some("True") {
+            return None;
+        }
+        labels.get(COMPOSE_PROJECT).zip(labels.get("com.docker.compose.service"))
+    }
+
+    /// Whether it uses the network of this container, and has none of its own.
+    pub fn has_network_of(&self, other: &Self) -> bool {
+        self.network_owner().is_some_and(|owner| owner == other.name || other.id.starts_with(owner))
+    }
+
+    /// The ID or the name of the container whose network it uses.
+    pub fn network_owner(&self) -> Option<&str> {
+        self.network_mode.strip_prefix("container:")
+    }
+
+    /// Its state.
+    pub fn state(&self) -> ContainerState {
+        self.state
+    }
+
+    /// Its state for people, which [`Activity`](crate::Activity) reads.
+    pub fn status(&self) -> &str {
+        &self.status
     }
 
     /// The name of its image.

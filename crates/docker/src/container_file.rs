@@ -57,6 +57,13 @@ impl<'a> ContainerFile<'a> {
         self.0["State"]["Running"].as_bool()
     }
 
+    /// Whether its last start was before that of another container. This also reads the answer to `/containers/ID/json`.
+    pub fn has_started_before(self, other: Self) -> bool {
+        // Both times are in UTC, and may have any number of decimals.
+        let [own, other] = [self, other].map(|one| text(&one.0["State"]["StartedAt"]).trim_end_matches('Z'));
+        own < other
+    }
+
     /// Whether the engine is about to start it again.
     pub fn is_restarting(self) -> bool {
         self.0["State"]["Restarting"] == true

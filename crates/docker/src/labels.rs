@@ -22,6 +22,9 @@ pub(crate) const SERVICE: &str = "com.docker.swarm.service.name";
 /// The label of a container with the name of its Compose project.
 pub const COMPOSE_PROJECT: &str = "com.docker.compose.project";
 
+/// The label with Compose's own sum of the service from which it has made a container.
+pub const COMPOSE_HASH: &str = "com.docker.compose.config-hash";
+
 view! {
     /// Labels.
     Labels

@@ -72,6 +72,7 @@ macro_rules! keeps_json {
     };
 }
 
+mod activity;
 mod container;
 mod container_file;
 mod info;
@@ -87,11 +88,14 @@ mod stored_image;
 mod swarm;
 mod volume;
 
+pub use activity::Activity;
 pub use container::{Container, ContainerMount, ContainerState, Exec};
 pub use container_file::ContainerFile;
 pub use info::{ClusterInfo, Info, Membership};
 pub use json::{id, items, read_all, text};
-pub use labels::{COMPOSE_PROJECT, IMAGE, Labelled, Labels, NAMESPACE, NODE_LABEL, VERSION_OF, of_stack};
+pub use labels::{
+    COMPOSE_HASH, COMPOSE_PROJECT, IMAGE, Labelled, Labels, NAMESPACE, NODE_LABEL, VERSION_OF, of_stack,
+};
 pub use member::{Availability, Member, MemberRole, MemberState, Reachability};
 pub use platform::Platform;
 pub use resources::Resources;

@@ -81,6 +81,8 @@ fn of_hosts(plan: &Plan) -> Vec<Loss> {
 
 fn of_stack(plan: &StackPlan) -> Vec<Loss> {
     let mut losses = Vec::from_iter(plan.removals.iter().map(|removal| Loss::Leftover(removal.name.clone())));
+    let left = plan.project.iter().flat_map(|project| &project.leaves);
+    losses.extend(left.map(|node| Loss::Step(node.clone(), plan.stack.clone())));
     for service in &plan.services {
         if service.fate == ServiceAction::Removed {
             losses.push(Loss::Service(service.name.clone()));

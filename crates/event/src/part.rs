@@ -30,12 +30,14 @@ pub struct Intention {
     pub phases: Vec<PhaseName>,
     /// The same for stacks.
     pub stacks: Vec<String>,
+    /// How many steps it stands for, as far as that is known.
+    pub steps: usize,
 }
 
 impl Intention {
     /// One whose steps are still shown once they are known.
     pub fn new(heading: &'static str, nodes: Vec<NodeName>, title: impl Into<String>) -> Self {
-        Self { heading, nodes, title: title.into(), phases: Vec::new(), stacks: Vec::new() }
+        Self { heading, nodes, title: title.into(), phases: Vec::new(), stacks: Vec::new(), steps: 0 }
     }
 }
 

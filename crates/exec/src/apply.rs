@@ -23,6 +23,7 @@ mod past_members;
 mod place;
 mod port;
 mod power_off;
+pub mod project;
 mod reboot;
 mod recover;
 
@@ -49,7 +50,7 @@ use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Progress, Receipt};
 use skep_docker::SwarmSnapshot;
 use skep_event::{Event, Sink};
-use skep_gate::{Allowed, Difference, HandOver, Promises};
+use skep_gate::{Allowed, Difference, HandOver, Promises, Verdict};
 use skep_inventory::model::{Inventory, NodeName, When};
 use skep_plan::plan::swarm::SwarmReceipt;
 use skep_plan::plan::{Action, Exclusion, Phase, PhaseName, Plan, Step, Turn};
@@ -127,7 +128,7 @@ pub struct ExecuteOptions<'a> {
 /// Executes a plan as it is, without the safeguards for running services.
 #[deprecated = "skep's own commands execute only plans that have passed its gate"]
 pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
-    execute_steps(plan, &[], None, means, None).await.accounts
+    execute_steps(plan, &Verdict::default(), None, means, None).await.accounts
 }
 
 /// A member whose engine has restarted, and where to say whether it is fit for tasks.
@@ -151,12 +152,12 @@ pub async fn execute_allowed(
     restarted: mpsc::UnboundedSender<Restarted>,
 ) -> Executed {
     let promises = before.map(|swarm| plan.promises(swarm));
-    execute_steps(plan, &plan.verdict().hand_overs, promises, means, Some(restarted)).await
+    execute_steps(plan, plan.verdict(), promises, means, Some(restarted)).await
 }
 
 async fn execute_steps(
     plan: &Plan,
-    hand_overs: &[HandOver],
+    verdict: &Verdict,
     promises: Option<Promises>,
     means: ExecuteOptions<'_>,
     restarted: Option<mpsc::UnboundedSender<Restarted>>,
@@ -172,8 +173,8 @@ async fn execute_steps(
         downloads,
         forks: Semaphore::new(forks),
         restarted,
-        hand_overs,
-        baseline: outcome::Baseline::new(promises),
+        hand_overs: &verdict.hand_overs,
+        baseline: outcome::Baseline::new(promises, verdict.projects.clone()),
         accounts: Mutex::default(),
         held_back: Mutex::default(),
         unfinished: Mutex::default(),

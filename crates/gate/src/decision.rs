@@ -9,6 +9,7 @@ use skep_plan::cluster::Finding;
 use skep_plan::plan::layout::Address;
 use skep_plan::plan::task_effect::Interruption;
 use skep_plan::plan::{Phase, Plan, Step};
+use skep_stack::compose::Note;
 use skep_stack::image_needs::Needs;
 use skep_stack::pins::Pin;
 use skep_stack::twins;
@@ -46,6 +47,8 @@ pub struct Verdict {
     pub hand_overs: Vec<HandOver>,
     /// The addresses that must move at a moment that the swarm chooses.
     pub guarded: Vec<Address>,
+    /// The services of Compose projects that have to run afterwards, with their nodes.
+    pub projects: Vec<(NodeName, Note)>,
     /// Asks the collector whether nodes have images, or can get them.
     pub(crate) questions: Vec<ImageQuestion>,
     /// Asks it whether nodes have these paths, and their disks and devices.

@@ -43,6 +43,8 @@ pub struct Forecast {
     pub(super) new_stores: BTreeMap<NodeName, Store>,
     /// Whether the next engines allocate no network with an IPv6 subnet.
     pub(super) loses_ipv6: bool,
+    /// The steps of a plan of hosts.
+    pub(super) steps: Vec<Step>,
     /// The placed files that nodes lose.
     pub(super) removed_files: Vec<RemovedFiles>,
 }

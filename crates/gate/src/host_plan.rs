@@ -41,6 +41,7 @@ impl Subject for Plan {
         Forecast {
             new_stores: input.hosts.iter().filter_map(new_store).collect(),
             loses_ipv6: next_engine::breaks_ipv6_subnets(input.hosts, self),
+            steps: self.steps().map(|(_, step)| step.clone()).collect(),
             removed_files: RemovedFiles::of_plan(self),
             ..scheduler.finish()
         }

@@ -14,6 +14,7 @@ mod facts;
 mod forecast;
 mod host_plan;
 mod occupancy;
+pub mod project;
 mod promises;
 mod removed_files;
 mod safeguards;

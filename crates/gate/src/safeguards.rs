@@ -13,6 +13,8 @@ mod nodes;
 mod old_containers;
 mod place;
 mod placed_files;
+pub(crate) mod project_files;
+mod projects;
 mod replaced_data;
 mod start_first;
 mod switch_back;
@@ -24,7 +26,8 @@ use crate::deployment::Draft;
 use crate::{Forecast, GateInput, Origin, Verdict, switch};
 
 /// The safeguards that judge compose files. They come first: if one refuses, no task stops.
-pub(crate) const OF_FILES: [FileSafeguard; 9] = [
+pub(crate) const OF_FILES: [FileSafeguard; 10] = [
+    FileSafeguard::Deployment(projects::refuse_twin),
     FileSafeguard::Deployment(compose_files::warn_of_data),
     FileSafeguard::Deployment(compose_files::judge_writers),
     FileSafeguard::Deployment(compose_files::explain_waits),
@@ -37,7 +40,7 @@ pub(crate) const OF_FILES: [FileSafeguard; 9] = [
 ];
 
 /// The safeguards that judge what any plan does to tasks. The first one adds pins, and the others see the forecast with them.
-pub(crate) const OF_TASKS: [TaskSafeguard; 15] = [
+pub(crate) const OF_TASKS: [TaskSafeguard; 16] = [
     data::judge,
     replaced_data::judge,
     unpinned::judge,
@@ -53,6 +56,7 @@ pub(crate) const OF_TASKS: [TaskSafeguard; 15] = [
     binds::judge,
     placed_files::judge,
     address::judge,
+    projects::judge,
 ];
 
 pub(crate) type TaskSafeguard = fn(&GateInput<'_>, &Forecast, &mut Verdict);

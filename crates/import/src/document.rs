@@ -67,6 +67,18 @@ impl Part {
         Self::map(entries.into_iter().chain(more.map(|(key, part)| (key.to_owned(), part))).chain(last))
     }
 
+    /// The mapping in which these keys have these values. New keys come last.
+    pub(crate) fn updated<'k>(self, new: impl IntoIterator<Item = (&'k str, Self)>) -> Self {
+        let mut entries = if let Self::Map(entries) = self { entries } else { Vec::new() };
+        for (key, part) in new {
+            match entries.iter_mut().find(|(own, _)| own == key) {
+                Some((_, old)) => *old = part,
+                None => entries.push((key.to_owned(), part)),
+            }
+        }
+        Self::map(entries)
+    }
+
     /// In a later file, this takes the place of the earlier value instead of being merged with it.
     pub(crate) fn overriding(&self) -> Self {
         Self::Plain(if self.is_present() {

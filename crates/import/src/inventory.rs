@@ -13,8 +13,20 @@ pub fn stack_entry(name: &str, folder: &Path, imported: &Imported) -> String {
     let paths = |files: &[String]| {
         Part::list(files.iter().map(|file| Part::Template(folder.join(file).to_string_lossy().into_owned())))
     };
-    let entry =
-        Part::map([("files", paths(&imported.compose_files)), ("env_files", paths(&imported.env_files))]);
+    let entry = Part::map([
+        ("files", paths(&imported.compose_files)),
+        ("env_files", paths(&imported.env_files)),
+        ("compose_on", imported.compose_on.as_ref().map(|node| Part::text(&node.0)).unwrap_or_default()),
+        (
+            "folder",
+            imported
+                .folder
+                .as_ref()
+                .map(|path| Part::Template(path.display().to_string()))
+                .unwrap_or_default(),
+        ),
+        ("needs", Part::list(imported.needs.iter().map(|stack| Part::text(stack)))),
+    ]);
     format!("{}: {}", scalar(name), entry.line())
 }
 
@@ -26,6 +38,22 @@ pub fn with_stack(path: &Path, text: &str, name: &str, entry: &str) -> Option<St
     let place = written.stacks.0.iter().position(|(other, _)| other.value == name)?;
     written.stacks.0.remove(place);
     (written == file_of(text)?).then_some(new)
+}
+
+/// The text in which a stack has one more file, beside its last one. None unless nothing else changes.
+pub fn with_file(path: &Path, text: &str, stack: &str, name: &str) -> Option<String> {
+    let file_of = |text: &str| Some(read(path, text, &Surroundings::of(path)).ok()?.file);
+    let before = file_of(text)?;
+    let added = scalar(before.stacks.get(stack)?.files.last()?.with_file_name(name).to_str()?);
+    let root = documents(text, Dialect::Edited).ok()?.into_iter().next()?;
+    let last = &root.get("stacks")?.get(stack)?.get("files")?.items().last()?.place.span;
+    let start_of_line = text.get(..last.start)?.rsplit('\n').next()?;
+    let eol = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    let between = if start_of_line.trim() == "-" { format!("{eol}{start_of_line}") } else { ", ".to_owned() };
+    let new = format!("{}{between}{added}{}", text.get(..last.end)?, text.get(last.end..)?);
+    let mut after = file_of(&new)?;
+    after.stacks.0.iter_mut().find(|(own, _)| own.value == stack)?.1.files.pop();
+    (after == before).then_some(new)
 }
 
 /// In a block, the entry comes first: the end of the last entry may have comments that belong to the next key.
@@ -69,5 +97,19 @@ mod tests {
             assert_eq!(added, Some(format!("{nodes}{after}")), "{before:?}");
         }
         assert_eq!(with_stack("cluster.yml".as_ref(), &format!("{{{nodes}}}"), "web", new), None);
+    }
+
+    #[test]
+    fn a_file_is_added_to_either_kind_of_list() {
+        let text = |files: &str| {
+            format!(
+                "name: home\nnodes: {{n1: {{address: 192.0.2.1, role: manager}}}}\nstacks:\n  web:\n    files:{files}\n"
+            )
+        };
+        for (before, after) in
+            [(" ['a/b.yml']", " ['a/b.yml', a/c.yml]"), ("\n      - b.yml", "\n      - b.yml\n      - c.yml")]
+        {
+            assert_eq!(with_file(Path::new("cluster.yml"), &text(before), "web", "c.yml"), Some(text(after)));
+        }
     }
 }

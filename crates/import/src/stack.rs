@@ -2,6 +2,7 @@
 //!
 //! It starts from the form in which plans compare specifications, so no default of the engine is written.
 
+mod as_it_is;
 mod container;
 mod deploy;
 mod fields;
@@ -22,10 +23,12 @@ mod values;
 mod variables;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use skep_base::words::list;
 use skep_docker::SwarmSnapshot;
 use skep_docker::compare::without_defaults;
+use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_stack::compare::{COMMIT, RESUMED};
 use skep_stack::pins;
@@ -47,6 +50,12 @@ pub struct Imported {
     pub compose_files: Vec<String>,
     /// The files with variables, unless that is `.env`.
     pub env_files: Vec<String>,
+    /// The node on which Compose keeps running it. None if the swarm runs it.
+    pub compose_on: Option<NodeName>,
+    /// The folder there from which its relative binds start.
+    pub folder: Option<PathBuf>,
+    /// The stacks that make its external networks.
+    pub needs: Vec<String>,
     /// What the user should know about them.
     pub warnings: Vec<Finding>,
 }

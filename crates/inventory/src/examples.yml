@@ -118,5 +118,5 @@ Share:
   owner: "1000:1000"
   path: /srv/data
   server: n1
-Stack: {env_files: [web.env], files: [web.yml], needs: [proxy], was: site}
+Stack: {compose_on: n2, env_files: [web.env], files: [web.yml], folder: /srv/home, needs: [proxy], was: site}
 Swarm: {address_pool: [10.20.0.0/16], keep_images: true, one_writer: true, subnet_size: 24, task_history: 2}

@@ -137,6 +137,10 @@ pub struct Stack {
     pub needs: Vec<Spot<String>>,
     /// The first name of a stack that you have renamed. Its volumes keep the names that they had then.
     pub was: Option<Spot<String>>,
+    /// The node on which Docker Compose runs it, beside the swarm.
+    pub compose_on: Option<Spot<String>>,
+    /// The folder of the node from which binds such as `./data` start. Default with `compose_on`: `/srv/compose/STACK`.
+    pub folder: Option<Spot<String>>,
 }
 
 /// A volume plugin: an image that engines run, or a program that runs beside them.

@@ -78,9 +78,30 @@ pub struct Stack {
     /// Its first name, with which the names of its volumes begin.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub was: Option<String>,
+    /// The node on which Docker Compose runs it. None if the swarm runs it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub compose_on: Option<NodeName>,
+    /// The folder of the node from which relative binds start. None if they start beside its files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub folder: Option<PathBuf>,
 }
 
 impl Inventory {
+    /// The stack with this name.
+    pub fn stack(&self, name: &str) -> Option<&Stack> {
+        self.stacks.iter().find(|stack| stack.name == name)
+    }
+
+    /// The node on which Docker Compose runs a stack. None for any other name.
+    pub fn compose_on(&self, stack: &str) -> Option<&NodeName> {
+        self.swarm.projects.get(stack)
+    }
+
+    /// The stacks that Docker Compose runs on a node.
+    pub fn projects_on(&self, node: &NodeName) -> Vec<&str> {
+        self.swarm.projects.iter().filter(|(_, own)| *own == node).map(|(name, _)| name.as_str()).collect()
+    }
+
     /// The node with this name.
     pub fn node(&self, name: &NodeName) -> Option<&Node> {
         self.nodes.iter().find(|node| &node.name == name)
@@ -330,6 +351,9 @@ impl From<Owner> for String {
 /// four are stored here. Read them with the methods of [`Inventory`].
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Swarm {
+    /// `compose_on` of the stacks. Hosts depend on it, also in a run that leaves the stacks out.
+    #[serde(skip)]
+    pub projects: BTreeMap<String, NodeName>,
     /// Networks from which Docker takes overlay networks. If empty: Docker's default, 10.0.0.0/8. Fixed when the swarm
     /// is created.
     pub address_pool: Vec<IpNet>,

@@ -26,6 +26,7 @@ pub mod next_engine;
 pub mod node_reboot;
 mod own_units;
 pub mod placed;
+pub mod projects;
 pub mod purge;
 mod reboot;
 pub mod serve;

@@ -49,19 +49,7 @@ fn compare(running: &Spec, wanted: &Spec) -> Difference {
         return Difference::default();
     }
 
-    let (before, after) = (parts(running), parts(wanted));
-    let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    let differs = keys.into_iter().filter(|key| before.get(*key) != after.get(*key));
-    let shown = |key: &str, value: Option<&String>| value.map(|value| show(key, value));
-    let mut changes: Vec<Change> = differs
-        .map(|key| {
-            let (mut before, mut after) = (shown(key, before.get(key)), shown(key, after.get(key)));
-            if before.is_some() && before == after {
-                (before, after) = (Some("***".to_owned()), Some("*** (another value)".to_owned()));
-            }
-            Change { key: key.clone(), before, after }
-        })
-        .collect();
+    let mut changes = changes(&parts(running), &parts(wanted));
     if changes.is_empty() {
         changes.push(Change { key: "specification".to_owned(), before: None, after: None });
     }
@@ -70,6 +58,21 @@ fn compare(running: &Spec, wanted: &Spec) -> Difference {
         restarts: replaces_tasks(running, wanted),
         replaces: !has_same_mode(running, wanted),
     }
+}
+
+/// The parts that differ, without secret values.
+pub(crate) fn changes(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) -> Vec<Change> {
+    let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let change = |key: &String| {
+        let [mut before, mut after] =
+            [before, after].map(|parts| parts.get(key).map(|value| show(key, value)));
+        if before.is_some() && before == after {
+            before = Some("***".to_owned());
+            after = Some("*** (another value)".to_owned());
+        }
+        Change { key: key.clone(), before, after }
+    };
+    keys.into_iter().filter(|key| before.get(*key) != after.get(*key)).map(change).collect()
 }
 
 pub(super) fn usual(spec: &Spec, names: &BTreeMap<String, String>) -> Spec {

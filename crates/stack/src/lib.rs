@@ -8,8 +8,8 @@
 pub mod adapters;
 pub mod addresses;
 pub mod compare;
+pub mod compose;
 pub mod config;
-
 pub mod converge;
 pub mod convert;
 pub mod devices;

@@ -11,7 +11,7 @@ use skep_plan::plan::placed::on_nodes;
 use super::convert::Stack;
 
 /// The label of a container whose value changes with the files that it binds.
-const LABEL: &str = "skep.files";
+pub(crate) const LABEL: &str = "skep.files";
 
 /// Replaces paths on this computer by the paths that these files have on the nodes.
 pub fn bind_placed(stack: &mut Stack, files: &[Placed]) {

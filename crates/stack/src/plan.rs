@@ -10,7 +10,7 @@ use skep_docker::{Port, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
 
 use serde_json::Value;
-pub use shown::{Folder, NewFile, NewImage, ServiceAction, ServicePlan, StackPlan};
+pub use shown::{Folder, NewFile, NewImage, ProjectPlan, ServiceAction, ServicePlan, StackPlan};
 pub use skep_docker::of_stack;
 use specification::specification;
 

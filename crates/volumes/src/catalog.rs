@@ -7,6 +7,7 @@ use skep_agent::backup::lost::Held;
 use skep_agent::backup::volume::Volume;
 use skep_agent::backup::{Entry, Presence, Snapshot, State};
 use skep_agent::facts::hardware::{DataDisk, DiskState};
+use skep_agent::facts::projects::Projects;
 use skep_agent::host::Fault;
 use skep_base::words::list;
 use skep_docker::{Member, Service, Spec, SwarmSnapshot};
@@ -66,6 +67,8 @@ pub struct Catalog {
     pub left: BTreeMap<String, NodeName>,
     /// Whether skep has not looked for the folders that get no backups.
     pub lacks_folders: bool,
+    /// The Compose projects of the hosts that were read.
+    pub projects: BTreeMap<NodeName, Projects>,
 }
 
 /// How much of the target was read.
@@ -95,6 +98,7 @@ impl Catalog {
         let mut catalog =
             Self { now, left: kept_labels::volumes(view), ..Self::of_inventory(view.inventory) };
         for (node, Host { facts, .. }) in view.hosts {
+            catalog.projects.insert(node.clone(), facts.surroundings.projects.clone());
             for (number, state) in facts.backup.iter().flat_map(|has| has.states()).enumerate() {
                 // The inventory of `skep serve` has no `backup`.
                 catalog.is_unwanted &= facts.usage.is_none();

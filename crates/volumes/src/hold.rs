@@ -24,6 +24,8 @@ pub(super) struct Hold<'c> {
     pub(super) services: Vec<&'c Service>,
     /// Their other volumes whose labels come along.
     siblings: Vec<String>,
+    /// Whether the caller stops the Compose projects of the target.
+    pub(super) stops_projects: bool,
 }
 
 impl<'c> Hold<'c> {
@@ -36,6 +38,7 @@ impl<'c> Hold<'c> {
             target,
             services: catalog.swarm.services.iter().filter(uses).collect(),
             siblings: Vec::new(),
+            stops_projects: false,
         }
     }
 
@@ -141,11 +144,16 @@ impl<'c> Hold<'c> {
         let is_held = |service: &Option<String>| {
             self.services.iter().any(|held| service.as_deref() == Some(held.name()))
         };
+        if !(self.stops_projects && node == self.target) {
+            self.catalog.refuse_project(node, self.volumes)?;
+        }
         let is_paused = self.catalog.member(node).is_some_and(|member| member.is_paused());
         for volume in self.catalog.volumes.get(node).into_iter().flatten() {
             let is_ours = self.volumes.contains(&volume.name);
             let name = &volume.name;
-            for user in volume.alive() {
+            for user in
+                volume.alive().filter(|user| !self.catalog.is_in_project(node, self.volumes, &user.id))
+            {
                 let (message, help) = match (is_ours, is_held(&user.service)) {
                     (true, false) => (
                         format!(

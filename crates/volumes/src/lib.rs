@@ -15,6 +15,7 @@ pub mod moves;
 pub mod new_pins;
 mod new_place;
 pub mod old_labels;
+mod projects;
 pub mod renames;
 pub mod restore;
 pub mod restored;

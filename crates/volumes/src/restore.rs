@@ -100,7 +100,10 @@ type Backup = (Route, Listed);
 /// Volumes of one service are restored together, so that it stops only once, and never runs with a part of them.
 fn groups(catalog: &Catalog, backups: Vec<Backup>) -> Vec<Vec<Backup>> {
     tied_groups(backups, |(one, _), (other, _)| {
-        one.on == other.on && catalog.services(&one.volume).iter().any(|it| catalog.uses(it, &other.volume))
+        let projects = catalog.projects_with(&one.on, std::slice::from_ref(&one.volume));
+        let share_a_project = projects.iter().any(|note| note.storage.contains(&other.volume));
+        let share_a_service = catalog.services(&one.volume).iter().any(|it| catalog.uses(it, &other.volume));
+        one.on == other.on && (share_a_service || share_a_project)
     })
 }
 
@@ -125,6 +128,12 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
     }
     let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();
     let (stop, start) = around(catalog, &volumes, on, wanted.force)?;
+    for other in catalog.projects.keys().filter(|other| *other != on && group[0].0.of == **other) {
+        catalog.refuse_project(other, &volumes)?;
+    }
+    let (stop_projects, start_projects) = catalog.around_projects(on, &volumes);
+    let stop = [stop_projects, stop].concat();
+    let start = [start, start_projects].concat();
     // A backup of another node leaves this one without any, until the next night.
     let is_foreign = group.iter().any(|(route, _)| {
         let is_outranked = catalog.newest_backup(&route.volume).is_some_and(|(of, _)| of != on);
@@ -189,6 +198,7 @@ fn around(
 ) -> Result<(Vec<Step>, Vec<Step>), Finding> {
     refuse_open_move(catalog, volumes)?;
     let mut hold = Hold::of(catalog, volumes, on);
+    hold.stops_projects = true;
     let target = catalog.member(on);
     let stays_away = |service: &Service| {
         let is_there = catalog.swarm.occupied_by(service).iter().any(|member| Some(*member) == target);

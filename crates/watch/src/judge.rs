@@ -2,6 +2,7 @@
 
 mod data;
 mod nodes;
+mod projects;
 mod services;
 
 use std::collections::BTreeMap;
@@ -16,12 +17,13 @@ use skep_plan::cluster::{
 };
 use skep_plan::plan::{self, firewall};
 use skep_plan::rules::kernel;
+use skep_stack::compose::{self, ProjectHealth};
 use skep_stack::health::Condition;
 use skep_stack::ledger::Ledger;
 use skep_stack::plan::of_stack;
 use skep_stack::troubles::Troubles;
 
-pub use {data::doubled, nodes::certificate};
+pub use {data::doubled, nodes::certificate, projects::project_services};
 
 use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
 
@@ -58,6 +60,9 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
     problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
     problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
+    let unknown = SwarmSnapshot::default();
+    let of_projects = project_services(view, swarm.unwrap_or(&unknown));
+    problems.extend(projects::problems(view, swarm.unwrap_or(&unknown), &of_projects));
     swarm.iter().for_each(|swarm| data::add(&mut problems, input, swarm));
     problems
         .extend(swarm.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
@@ -80,7 +85,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
         let finding = open.finding(view).counted_as(Severity::Warning);
         Problem::new(ProblemKind::Differs, Subject::Node(open.node.name.clone()), finding)
     }));
-    let busy = busy(view, &troubles);
+    let busy = busy(view, &troubles, &of_projects);
     if busy.nodes.is_empty() {
         let missing = swarm.into_iter().flat_map(|all| missing_stacks(view, all));
         let differences = missing.chain(volume_labels::unfinished(view));
@@ -131,16 +136,19 @@ fn of_swarm(
 }
 
 /// A run locks all nodes, because it may drain or restart any of them, and so move any service.
-fn busy(view: &ClusterView<'_>, troubles: &[Troubles]) -> Busy {
+fn busy(view: &ClusterView<'_>, troubles: &[Troubles], of_projects: &[ProjectHealth]) -> Busy {
     let runs =
         view.hosts.values().any(|host| host.facts.usage.as_ref().is_some_and(|usage| usage.run.is_some()));
     // An update whose tasks fail, or that waits for a node, may never end.
     let changing = troubles
         .iter()
         .filter(|one| runs || (one.is_updating && one.assessment.health.condition < Condition::Stopped));
+    let of_projects = if runs { of_projects } else { &[] };
+    let changing =
+        changing.map(|one| &one.assessment.health).chain(of_projects.iter().map(|one| &one.health));
     Busy {
         nodes: view.inventory.nodes.iter().filter(|_| runs).map(|node| node.name.clone()).collect(),
-        services: changing.map(|one| one.assessment.health.service.clone()).collect(),
+        services: changing.map(|health| health.service.clone()).collect(),
     }
 }
 
@@ -154,9 +162,17 @@ fn missing_stacks<'a>(
     view: &'a ClusterView<'_>,
     swarm: &'a SwarmSnapshot,
 ) -> impl Iterator<Item = Finding> + 'a {
-    let stacks = view.inventory.stacks.iter();
-    stacks.filter(|stack| of_stack(&swarm.services, &stack.name).next().is_none()).map(|stack| {
-        let message = format!("the stack {} is in the inventory, but does not run", stack.name);
+    let missing = view.inventory.stacks.iter().filter(|stack| match &stack.compose_on {
+        Some(node) => projects::is_missing(view, &stack.name, node),
+        None => of_stack(&swarm.services, &stack.name).next().is_none(),
+    });
+    missing.map(|stack| {
+        let state = match &stack.compose_on {
+            Some(node) => format!("skep has not deployed it on {node}"),
+            None if compose::members(&stack.name, swarm).is_empty() => "does not run".to_owned(),
+            None => "Compose runs it, and not the swarm".to_owned(),
+        };
+        let message = format!("the stack {} is in the inventory, but {state}", stack.name);
         if let Some(cause) = kernel::nfs_problems(view).into_iter().next() {
             let message = format!("{message}, and waits for the shares: {}", cause.message);
             return Finding::warning(message).remedy(format!("{}; then `skep up`", cause.help()));

@@ -58,6 +58,7 @@ pub struct Catalog {
 impl Catalog {
     fn of(catalog: skep_volumes::Catalog) -> Self {
         let skep_volumes::Catalog {
+            projects: _,
             swarm,
             layout,
             volumes,
@@ -121,6 +122,7 @@ impl Catalog {
             lacks_folders,
         } = self.clone();
         skep_volumes::Catalog {
+            projects: Default::default(),
             swarm: (&swarm).into(),
             layout,
             volumes,

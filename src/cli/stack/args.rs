@@ -36,7 +36,7 @@ pub(in crate::cli) enum Stack {
     Check(Check),
     /// Write the files of a stack, Compose project or container that already runs, and add it to the inventory
     #[command(
-        after_help = "Changes nothing on the nodes.\n\nExamples:\n  skep stack import       list what runs and is in no file\n  skep stack import web   write stacks/web beside the inventory\n  skep stack import agent --from n2 --as agent2   if two nodes have a container of that name"
+        after_help = "Changes nothing on the nodes.\n\nExamples:\n  skep stack import         list what runs and is in no file\n  skep stack import --all   take all that as it is\n  skep stack import web     write stacks/web beside the inventory\n  skep stack import agent --from n2 --as agent2   if two nodes have a container of that name"
     )]
     Import(Import),
     /// Remove an imported stack, and let the containers that it has replaced run again

@@ -75,7 +75,13 @@ pub(super) fn check(common: &Common, files: &Check) -> Result<u8, Failure> {
     let known = inventory.as_ref().or(nearby.as_ref().map(|loaded| &loaded.inventory));
     let (mut project, stack) = with_devices(&request, inventory.as_ref(), known);
     let shares = known.map(|inventory| inventory.shares.clone()).unwrap_or_default();
-    project.problems.extend(writers::diagnostics(&project, &stack, &shares));
+    let is_in_swarm =
+        inventory.as_ref().is_none_or(|inventory| inventory.compose_on(&project.name).is_none());
+    let mut advice = Vec::new();
+    if is_in_swarm {
+        project.problems.extend(writers::diagnostics(&project, &stack, &shares));
+        advice = style::advice(&Vec::from_iter(&stack.services));
+    }
     if printer.json() {
         let found: Vec<_> =
             project.problems.iter().map(|problem| project.sources.diagnostic(problem)).collect();
@@ -86,7 +92,7 @@ pub(super) fn check(common: &Common, files: &Check) -> Result<u8, Failure> {
         return Ok(if project.is_usable() { exit::OK } else { exit::USAGE });
     }
     told(&project, &project.problems.iter().collect::<Vec<_>>(), &printer)?;
-    for advice in style::advice(&Vec::from_iter(&stack.services)) {
+    for advice in advice {
         printer.note(&finding(Level::Warning, &advice, printer.stderr()));
     }
     printer.result(&format!("{}: {}, no errors", project.name, count(stack.services.len(), "service")));

@@ -4,11 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use skep_base::words::typed_word;
 use skep_docker::SwarmSnapshot;
 use skep_event::Command;
-use skep_import::stack::project::{Project, plain_name};
-use skep_inventory::Inventory;
+use skep_import::stack::project::Project;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_stack::plan::of_stack;
@@ -18,35 +16,53 @@ use skep_volumes::renames::outside;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::stack::containers::{self, Replaced};
-use crate::run::stack::import::{Wanted, lone_services, write};
-use crate::run::workflow::Workflow;
+use crate::run::stack::containers::{self, Changes, Replaced};
+use crate::run::stack::import::{Importer, Runner, Wanted, lone_services, write};
 use crate::run::{Run, exit};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Import {
     /// The stack, Compose project or container; without it, lists what runs and is in no file
+    #[arg(group = "what")]
     stack: Option<String>,
+    /// Take all that runs as it is: stacks stay in the swarm, and containers get `compose_on`
+    #[arg(long, group = "what")]
+    all: bool,
+    /// Let Compose keep running it on its node, even if the swarm could run it
+    #[arg(long, requires = "what")]
+    compose: bool,
+    /// Refuse it if the swarm cannot run it
+    #[arg(long, requires = "stack", conflicts_with_all = ["compose", "all"])]
+    swarm: bool,
     /// A new folder for its files, relative to the inventory's folder [default: stacks/STACK]
-    #[arg(long, value_name = "FOLDER", requires = "stack")]
+    #[arg(long, value_name = "FOLDER", requires = "stack", conflicts_with = "all")]
     into: Option<PathBuf>,
     /// The node with the project or the container
-    #[arg(long, value_name = "NODE", requires = "stack")]
+    #[arg(long, value_name = "NODE", requires = "what")]
     from: Option<String>,
     /// Another name for the stack that replaces it
-    #[arg(long = "as", value_name = "STACK", requires = "stack")]
+    #[arg(long = "as", value_name = "STACK", requires = "stack", conflicts_with = "all")]
     new_name: Option<String>,
 }
 
 pub(super) async fn run(
     common: &Common,
-    Import { stack, into, from, new_name }: &Import,
+    Import { stack, all, compose, swarm, into, from, new_name }: &Import,
 ) -> Result<u8, Failure> {
-    let Some(name) = stack else { return Box::pin(show_unknown(common)).await };
+    if stack.is_none() && !all {
+        return Box::pin(show_unknown(common)).await;
+    }
+    let runner = compose.then_some(Runner::Compose).or(swarm.then_some(Runner::Swarm));
     let from = from.as_deref().map(NodeName::from);
     Box::pin(write(
         common,
-        &Wanted { name, from: from.as_ref(), new_name: new_name.as_deref(), into: into.as_deref() },
+        &Wanted {
+            name: stack.as_deref(),
+            runner,
+            from: from.as_ref(),
+            new_name: new_name.as_deref(),
+            into: into.as_deref(),
+        },
     ))
     .await
 }
@@ -67,9 +83,9 @@ struct Row<'a> {
 async fn show_unknown(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLs)?;
-    let (flow, _, swarm) = Workflow::on_swarm(run).await?;
+    let Importer { flow, swarm, .. } = Importer::open(run).await?;
     let (engines, faults) =
-        containers::read(flow.connections(), |node| flow.run.choices.includes(node), None).await;
+        containers::read(flow.connections(), |node| flow.run.choices.includes(node), Changes::OfNone).await;
     flow.connections().leave().await;
     let mut projects = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(&inventory)));
     let replaced = Replaced::read(&inventory, &swarm);
@@ -92,13 +108,9 @@ async fn show_unknown(common: &Common) -> Result<u8, Failure> {
         });
     } else {
         printer.result(&table(&rows).render(printer.stdout()));
-        let next = rows
-            .iter()
-            .filter(|row| row.obstacles.is_empty())
-            .find_map(|row| command(row, &rows, &inventory));
-        printer.note(
-            &next.map(|it| format!("\nnext:\n  {}", flow.run.on_this_inventory(&it))).unwrap_or_default(),
-        );
+        if rows.iter().any(|row| row.stack.is_some()) {
+            printer.note(&format!("\nnext:\n  {}", flow.run.on_this_inventory("stack import --all")));
+        }
     }
     Ok(exit::OK)
 }
@@ -121,12 +133,14 @@ fn rows<'a>(stacks: &[&'a str], swarm: &'a SwarmSnapshot, projects: &'a [Project
 }
 
 fn table(rows: &[Row<'_>]) -> Table<'static> {
-    let mut table = Table::new(&["name", "runs as", "services", "cannot be imported"]);
+    let mut table = Table::new(&["name", "runs as", "services", "obstacles in the swarm"]);
     for Row { node, obstacles, services, stack } in rows {
         let (kind, why) = match (node, stack) {
             (Some(node), _) => (format!("containers on {node}"), obstacles.join("; ")),
             (None, Some(_)) => ("stack".to_owned(), String::new()),
-            (None, None) => ("services".to_owned(), "they are in no stack".to_owned()),
+            (None, None) => {
+                ("services".to_owned(), "they are in no stack, and cannot be imported".to_owned())
+            }
         };
         table.row(vec![
             stack.unwrap_or("(none)").into(),
@@ -136,15 +150,4 @@ fn table(rows: &[Row<'_>]) -> Table<'static> {
         ]);
     }
     table
-}
-
-fn command(row: &Row<'_>, all: &[Row<'_>], inventory: &Inventory) -> Option<String> {
-    let name = row.stack?;
-    let is_taken = all.iter().filter(|other| other.stack == row.stack).count() > 1
-        || inventory.stacks.iter().any(|it| it.name == name);
-    let choice = row
-        .node
-        .filter(|_| is_taken)
-        .map(|node| format!(" --from {node} --as {}", plain_name(&format!("{name}-{node}"))));
-    Some(format!("stack import {}{}", typed_word(name), choice.unwrap_or_default()))
 }

@@ -4,16 +4,19 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
+use skep_docker::{Member, SwarmSnapshot};
 use skep_event::Command;
+use skep_stack::compose;
 use skep_stack::health::Assessment;
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_view::report::{Cell, Level, Table, Tone, finding};
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::manager;
 use crate::run::options::Common;
+use crate::run::stack::compose::commands;
 use crate::run::stack::outdated::{self, Outdated};
+use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
 #[derive(Debug, Args)]
@@ -26,6 +29,8 @@ pub(in crate::cli) struct Ls {
 #[derive(Serialize)]
 struct Row<'a> {
     stack: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    compose_on: Option<&'a str>,
     services: usize,
     running: usize,
     wanted: usize,
@@ -38,18 +43,20 @@ struct Row<'a> {
 pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLs)?;
-    let (session, manager, observed) = manager::connect(&run).await?;
+    let (flow, manager, observed) = Workflow::on_swarm(run).await?;
     let outdated = if arguments.offline {
         Outdated::default()
     } else {
-        outdated::find(&manager, Some(&session), &observed).await
+        outdated::find(&manager, flow.fleet.sessions.values().next(), &observed).await
     };
-    session.finish().await;
+    let of_projects = commands::services(flow.connections(), &observed).await;
+    flow.connections().leave().await;
     let mut services: Vec<_> = Assessment::of_all(&observed).into_iter().map(|it| it.health).collect();
+    services.extend(of_projects.into_iter().map(|one| one.health));
     services.sort_by(|one, other| one.stack.cmp(&other.stack));
     let rows: Vec<_> = services
         .chunk_by(|one, other| one.stack == other.stack)
-        .filter_map(|services| row(services, &outdated))
+        .filter_map(|services| row(services, &outdated, &observed))
         .collect();
     let printer = common.printer();
     match rows.is_empty() {
@@ -66,9 +73,15 @@ pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> 
     Ok(exit::OK)
 }
 
-fn row<'a>(services: &'a [ServiceHealth], outdated: &'a Outdated) -> Option<Row<'a>> {
+fn row<'a>(
+    services: &'a [ServiceHealth],
+    outdated: &'a Outdated,
+    swarm: &'a SwarmSnapshot,
+) -> Option<Row<'a>> {
+    let stack = services.first()?.stack.as_ref()?;
     Some(Row {
-        stack: services.first()?.stack.as_ref()?,
+        stack,
+        compose_on: compose::members(stack, swarm).pop().map(Member::name),
         services: services.len(),
         running: services.iter().map(|health| health.running).sum(),
         wanted: services.iter().map(|health| health.wanted).sum(),
@@ -88,7 +101,9 @@ fn table(rows: &[Row<'_>]) -> Table<'static> {
             row.outdated.values().map(|image| image.as_str()).collect();
         let worst = row.unsettled.iter().find(|health| health.condition == row.condition);
         table.row(vec![
-            row.stack.into(),
+            row.compose_on
+                .map_or(row.stack.to_owned(), |node| format!("{} (Compose on {node})", row.stack))
+                .into(),
             row.services.to_string().into(),
             Cell::new(format!("{}/{}", row.running, row.wanted), row.condition.into()),
             Cell::new(Vec::from_iter(images).join(", "), Tone::Warn),

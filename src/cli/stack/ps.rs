@@ -2,22 +2,31 @@
 
 use serde_json::json;
 use skep_base::words::rough_time;
-use skep_docker::{Member, Service, Task, TaskState};
+use skep_docker::{Activity, Container, Member, Service, Task, TaskState};
 use skep_event::Command;
 use skep_stack::image::without_digest;
 use skep_stack::plan::of_stack;
 use skep_stack::tasks::{cause, task_name};
-use skep_view::report::{Cell, Table, Tone};
+use skep_view::report::{Cell, Printer, Table, Tone};
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
 use crate::run::options::Common;
+use crate::run::stack::compose::select::Selection;
+use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
 pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackPs)?;
+    if let Some(project) = Selection::of(&inventory, stack, &[]) {
+        let flow = Workflow::without_hosts(run);
+        let selected = project.read(flow.connections()).await;
+        flow.connections().leave().await;
+        print_containers(&selected?.containers(), &project.node.0, &common.printer());
+        return Ok(exit::OK);
+    }
     let (session, _, observed) = manager::connect(&run).await?;
     session.finish().await;
     let mut tasks: Vec<_> =
@@ -74,6 +83,39 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
         return Err(failure.help("`skep stack ls` lists the stacks"));
     }
     Ok(exit::OK)
+}
+
+fn print_containers(containers: &[&Container], node: &str, printer: &Printer) {
+    let mut table = Table::new(&["container", "node", "state", "image"]);
+    for container in containers {
+        let image = without_digest(container.image());
+        if printer.json() {
+            let line = json!({
+                "task": container.name(),
+                "id": container.id(),
+                "node_name": node,
+                "state": container.state().as_str(),
+                "status": container.status(),
+                "image": image,
+            });
+            printer.result(&line.to_string());
+        }
+        let tone = match Activity::of(container.status()) {
+            Activity::Runs => Tone::Good,
+            Activity::Starts => Tone::Warn,
+            Activity::Succeeded => Tone::Dim,
+            Activity::Stopped | Activity::Unhealthy | Activity::Restarts => Tone::Bad,
+        };
+        table.row(vec![
+            container.name().into(),
+            node.into(),
+            Cell::new(container.status().to_lowercase(), tone),
+            image.into(),
+        ]);
+    }
+    if !printer.json() {
+        printer.result(&table.render(printer.stdout()));
+    }
 }
 
 /// The rough time since then.

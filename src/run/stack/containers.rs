@@ -17,12 +17,20 @@ use super::project;
 use crate::run::connections::Connections;
 use crate::run::image::ask_engines;
 
-/// The engines of these nodes, and why others did not answer. The changed files are read only for the project
-/// `measured`, because that takes time.
+/// The containers whose changed files are read. That takes time.
+#[derive(Clone, Copy)]
+pub(crate) enum Changes<'a> {
+    OfNone,
+    /// Those of the project or the container with this name.
+    Of(&'a str),
+    OfAll,
+}
+
+/// The engines of these nodes, and why others did not answer.
 pub(crate) async fn read(
     connections: Connections<'_>,
     which: impl Fn(&NodeName) -> bool,
-    measured: Option<&str>,
+    measured: Changes<'_>,
 ) -> (Vec<Engine>, Vec<(NodeName, Fault)>) {
     let ask = async |session: &HostSession, api: &Api| engine(session.node(), api, measured).await;
     let (mut engines, mut faults) = (Vec::new(), Vec::new());
@@ -35,14 +43,17 @@ pub(crate) async fn read(
     (engines, faults)
 }
 
-async fn engine(node: &NodeName, api: &Api, measured: Option<&str>) -> Result<Engine, Error> {
+async fn engine(node: &NodeName, api: &Api, measured: Changes<'_>) -> Result<Engine, Error> {
     let (mut containers, mut images, mut changes) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
     for listed in api.all_containers().await?.iter().filter(|one| one.service().is_none()) {
         let path = format!("/containers/{}", listed.id());
         containers.extend(details(api, &format!("{path}/json")).await?);
-        if measured
-            .is_some_and(|name| name == listed.name() || listed.labels().get(COMPOSE_PROJECT) == Some(name))
-        {
+        let is_measured = match measured {
+            Changes::OfNone => false,
+            Changes::Of(name) => name == listed.name() || listed.labels().get(COMPOSE_PROJECT) == Some(name),
+            Changes::OfAll => true,
+        };
+        if is_measured {
             changes.insert(
                 listed.name().to_owned(),
                 details(api, &format!("{path}/changes")).await?.unwrap_or_default(),
@@ -72,7 +83,7 @@ async fn details(api: &Api, path: &str) -> Result<Option<Value>, Error> {
     }
 }
 
-/// The stacks of the inventory and of the swarm that replace containers, by node and container.
+/// The stacks of the inventory and of the swarm that replace containers, by node and by container or project.
 pub(crate) struct Replaced(BTreeMap<(NodeName, String), String>);
 
 impl Replaced {
@@ -90,10 +101,25 @@ impl Replaced {
                 );
             }
         }
+        for (stack, node) in &inventory.swarm.projects {
+            let own = written
+                .iter()
+                .map(|service| service.spec())
+                .filter(|spec| spec.labels().stack() == Some(stack));
+            let singles = own.filter_map(|spec| {
+                spec.template().container_labels().get(replaces::LABEL)?.split('=').next()
+            });
+            found.extend(
+                singles.chain([stack.as_str()]).map(|name| ((node.clone(), name.to_owned()), stack.clone())),
+            );
+        }
         Self(found)
     }
 
     pub(crate) fn stack_of(&self, project: &Project<'_>) -> Option<&String> {
-        project.container_names().find_map(|name| self.0.get(&(project.engine.node.clone(), name.to_owned())))
+        project
+            .container_names()
+            .chain([project.name])
+            .find_map(|name| self.0.get(&(project.engine.node.clone(), name.to_owned())))
     }
 }

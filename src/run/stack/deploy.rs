@@ -25,18 +25,30 @@ use crate::run::failure::Failure;
 use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
 use crate::run::options::Common;
+use crate::run::stack::compose::deploy::{Planner, ProjectWork};
+use crate::run::stack::compose::{self, select};
 use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::{folders, hosts, labels, plugins, project, served, switch};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, execute, exit, gate, image, restoring};
 
-/// What a deployment needs.
+/// A deployment that is planned.
 pub(crate) struct Prepared<'a> {
-    wanted: &'a Stack,
-    /// None if the plan is refused.
-    change: Option<Allowed<StackChange>>,
     /// The plan, with the ways that its images take.
     pub(crate) shown: StackPlan,
+    /// None if the plan is refused.
+    work: Option<Work<'a>>,
+}
+
+enum Work<'a> {
+    Swarm(Box<SwarmWork<'a>>),
+    Project(Box<ProjectWork>),
+}
+
+/// What a deployment to the swarm needs.
+struct SwarmWork<'a> {
+    wanted: &'a Stack,
+    change: Allowed<StackChange>,
     versions: Versions,
     contents: Contents,
     logins: Logins,
@@ -48,6 +60,33 @@ pub(crate) struct Prepared<'a> {
 impl<'a> Prepared<'a> {
     /// Asks the registries and the nodes, and makes the plan.
     pub(crate) async fn make(
+        connections: Connections<'_>,
+        manager: &Manager,
+        swarm: &SwarmSnapshot,
+        read: &'a (Project, Stack),
+        resolve: Resolve,
+        options: &Options,
+        commit: Option<&str>,
+    ) -> Result<Self, Failure> {
+        let inventory = connections.run.inventory;
+        let Some(planner) = Planner::of(connections, inventory, Some(manager), swarm, read) else {
+            return Box::pin(Self::for_swarm(connections, manager, swarm, read, resolve, options, commit))
+                .await;
+        };
+        if !options.only.is_empty() || options.detach {
+            let option = if options.detach { "--detach" } else { "--service" };
+            select::refuse(
+                inventory,
+                &read.1.name,
+                option,
+                "leave that out; only changed services get new containers",
+            )?;
+        }
+        let (shown, work) = Box::pin(planner.plan(resolve, options)).await?;
+        Ok(Self { shown, work: work.map(|work| Work::Project(work.into())) })
+    }
+
+    async fn for_swarm(
         connections: Connections<'_>,
         manager: &Manager,
         observed: &SwarmSnapshot,
@@ -111,16 +150,10 @@ impl<'a> Prepared<'a> {
         }
         // An image that cannot get to a node is a problem too.
         let change = if shown.problems.is_empty() { decision.allowed() } else { None };
-        Ok(Self {
-            wanted,
-            change,
-            shown,
-            versions: deployment.facts.versions,
-            contents,
-            logins,
-            transfers,
-            before,
-        })
+        let versions = deployment.facts.versions;
+        let work =
+            change.map(|change| SwarmWork { wanted, change, versions, contents, logins, transfers, before });
+        Ok(Self { shown, work: work.map(|work| Work::Swarm(work.into())) })
     }
 }
 
@@ -229,16 +262,36 @@ pub(crate) async fn carry_out(
     prepared: &Prepared<'_>,
     how: DeployMode,
 ) -> Result<bool, Failure> {
-    let Prepared { wanted, change, shown, versions, contents, logins, transfers, before } = prepared;
+    let Prepared { shown, work } = prepared;
     flow.run.show_stack(shown);
-    let Some(change) = change else { return Ok(false) };
+    let Some(work) = work else { return Ok(false) };
     if !flow.may_go_on(DO_THIS, shown.is_empty()) {
         return Ok(false);
     }
-    let StackChange { planned, detach, .. } = &**change;
-    if shown.is_empty() && shown.unsettled.is_empty() {
-        return Ok(true);
+    let is_idle = shown.is_empty() && shown.unsettled.is_empty();
+    match work {
+        Work::Project(work) => {
+            Ok(is_idle || Box::pin(work.carry_out(flow.connections(), manager, how)).await?)
+        }
+        Work::Swarm(work) => {
+            let runs = is_idle || Box::pin(deploy_to_swarm(flow, manager, shown, work, how)).await?;
+            if runs {
+                Box::pin(compose::forget(flow.connections(), manager, &work.before, &shown.stack)).await?;
+            }
+            Ok(runs)
+        }
     }
+}
+
+async fn deploy_to_swarm(
+    flow: &Workflow<'_>,
+    manager: &Manager,
+    shown: &StackPlan,
+    work: &SwarmWork<'_>,
+    how: DeployMode,
+) -> Result<bool, Failure> {
+    let SwarmWork { wanted, change, versions, contents, logins, transfers, before } = work;
+    let StackChange { planned, detach, .. } = &**change;
     image::pull::carry_out(flow.connections(), transfers, how.sends_logins)
         .await
         .map_err(image::pull::before_any_change)?;

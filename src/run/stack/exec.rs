@@ -6,15 +6,20 @@ use clap::Args;
 use skep_docker::{SwarmSnapshot, Task, TaskState};
 use skep_engine::{Api, SOCKET, take_frame};
 use skep_event::Command;
+use skep_exec::fleet::HostSession;
 use skep_plan::cluster::Choices;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
 use crate::run::options::Common;
+use crate::run::stack::compose::on_node;
+use crate::run::stack::compose::select::Selection;
 use crate::run::stack::select;
 use crate::run::terminal::{self, Terminal};
+use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
 /// Starts the best shell that an image has.
@@ -35,6 +40,13 @@ pub(crate) struct Exec {
 pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackExec)?;
+    let (service, replica) = arguments.service.split_once('.').unwrap_or((&arguments.service, "1"));
+    if let Some(project) = Selection::of(&inventory, service, &[]) {
+        let flow = Workflow::without_hosts(run);
+        let code = Box::pin(in_project(flow.connections(), &project, replica, arguments)).await;
+        flow.connections().leave().await;
+        return code;
+    }
     let (mut session, _, swarm) = manager::connect(&run).await?;
     let (task, node) = task(&swarm, &arguments.service, &run.choices)?;
     if session.node().0 != node {
@@ -43,13 +55,47 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
         let other = manager::session(&run, inventory.node(&node.into()).ok_or_else(unknown)?).await;
         session = other.map_err(|fault| Failure::new(exit::UNREACHABLE, fault))?;
     }
-    let api = Api::new(session.dialer(SOCKET));
-    let code = tokio::select! {
-            code = attach(&api, task.container_id().unwrap_or_default(), arguments) => code,
-            () = run.stop.asked() => Ok(exit::INTERRUPTED),
-    };
+    let code = until_stopped(&run, &session, task.container_id().unwrap_or_default(), arguments).await;
     session.finish().await;
     code
+}
+
+async fn in_project(
+    connections: Connections<'_>,
+    project: &Selection<'_>,
+    replica: &str,
+    arguments: &Exec,
+) -> Result<u8, Failure> {
+    let selected = project.read(connections).await?;
+    let name = project.name;
+    if let [first, _, ..] = &selected.keys[..] {
+        return Err(Failure::usage(format!("{name} has several services"))
+            .help(format!("name one, such as {name}_{first}")));
+    }
+    let mut numbered = selected.containers().into_iter().zip(1_usize..);
+    let (container, _) = numbered
+        .find(|(one, number)| one.is_running() && replica.parse() == Ok(*number))
+        .ok_or_else(|| {
+            Failure::failed(format!("`{}` has no running container", arguments.service))
+                .help(format!("see `skep stack ps {name}`"))
+        })?;
+    on_node(connections, project.node, async |session| {
+        Ok(until_stopped(connections.run, session, container.id(), arguments).await)
+    })
+    .await?
+}
+
+async fn until_stopped(
+    run: &Run<'_>,
+    session: &HostSession,
+    container: &str,
+    arguments: &Exec,
+) -> Result<u8, Failure> {
+    let api = Api::new(session.dialer(SOCKET));
+    tokio::select! {
+        code = attach(&api, container, arguments) => code,
+        () = run.stop.asked() => Ok(exit::INTERRUPTED),
+    }
 }
 
 /// A task with a container, and its node. One that is not healthy yet is the last choice.

@@ -9,18 +9,24 @@ use serde_json::json;
 use skep_base::words::list;
 use skep_docker::{Member, Service, SwarmSnapshot};
 use skep_event::Command;
+use skep_exec::apply::project::{Compose, ContainerLine};
 use skep_exec::apply::stack::{LogRange, Manager, logs};
+use skep_exec::fleet::HostSession;
 use skep_stack::tasks::task_name;
 use skep_view::report::{Printer, Tone, printable};
 use skep_watch::details::LogLine;
 
 use super::log_ends::LogEnds;
 use super::merged_logs::{MergedLogs, Next};
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
 use crate::run::options::Common;
+use crate::run::stack::compose::on_node;
+use crate::run::stack::compose::select::Selection;
 use crate::run::stack::select;
+use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
 /// Each log needs a channel, and sshd allows ten on one connection.
@@ -59,6 +65,12 @@ fn point_in_time(text: &str) -> Result<Timestamp, &'static str> {
 pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLogs)?;
+    if let Some(project) = Selection::of(&inventory, &arguments.stack, &arguments.services) {
+        let flow = Workflow::without_hosts(run);
+        let ended = Box::pin(of_project(flow.connections(), &project, arguments)).await;
+        flow.connections().leave().await;
+        return ended.map(|()| exit::OK);
+    }
     let (session, manager, observed) = manager::connect(&run).await?;
     let observed = Arc::new(observed);
     let services = select::services(&observed, &arguments.stack, &arguments.services)?;
@@ -99,6 +111,38 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
         check_ends(&merged.ends, &services, &observed)?;
     }
     Ok(exit::OK)
+}
+
+/// Lines are sorted by their times, unless they are followed.
+async fn of_project(
+    connections: Connections<'_>,
+    project: &Selection<'_>,
+    arguments: &Logs,
+) -> Result<(), Failure> {
+    let keys = project.read(connections).await?.keys;
+    let range = LogRange { tail: arguments.tail, since: arguments.since, follow: arguments.follow };
+    let printer = connections.run.common.printer();
+    let print = |ContainerLine { at, container, text }| {
+        let line = LogLine { at, task: container, node: project.node.0.clone(), text, is_error: false };
+        printer.result(&shown(&line, arguments, &SwarmSnapshot::default(), &printer));
+    };
+    let read = async |session: &HostSession| {
+        let mut lines = Vec::new();
+        let take = |line: ContainerLine| match &arguments.grep {
+            Some(pattern) if !pattern.is_match(&line.text) => {}
+            _ if range.follow => print(line),
+            _ => lines.push(line),
+        };
+        Compose::new(session, project.name).logs(&keys, range, take).await?;
+        Ok(lines)
+    };
+    let mut lines = tokio::select! {
+        lines = on_node(connections, project.node, read) => lines?,
+        () = connections.run.stop.asked() => return Ok(()),
+    };
+    lines.sort_by_key(|line| line.at);
+    lines.into_iter().for_each(print);
+    Ok(())
 }
 
 /// Fails if the engine has not sent the last line of a task.

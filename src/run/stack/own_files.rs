@@ -11,9 +11,10 @@ use skep_import::stack::Imported;
 use skep_import::stack::own_files::{Origin, SWARM_FILE, below};
 use skep_import::stack::project::Project;
 use skep_inventory::Inventory;
-use skep_stack::convert::Stack;
+use skep_stack::convert::{Stack, convert};
 use skep_stack::load;
 use skep_stack::plan::Images;
+use tempfile::TempDir;
 
 use super::options::Sources;
 use super::project;
@@ -32,15 +33,66 @@ pub(super) async fn import(
     origin: &Origin,
     (stack, registries): (&str, &Images),
 ) -> Result<Imported, String> {
-    let scratch = tempfile::Builder::new()
+    let scratch = scratch()?;
+    let here =
+        Copies { inventory: connections.run.inventory, stack, folder: scratch.path(), origin, profile: None };
+    let (files, own) = copy(connections, found, &here).await?;
+    let imported = found.with_own_files((stack, registries), origin, files, &own.root)?;
+    here.save(SWARM_FILE, imported.files[SWARM_FILE].content.clone())?;
+    let (merged, converted) = here.read(&imported.compose_files)?;
+    let error = merged.problems.iter().find(|problem| problem.is_error());
+    let error = error.map(|problem| {
+        problem.message.replace(&*here.folder.to_string_lossy(), &origin.folder.to_string_lossy())
+    });
+    error.or_else(|| found.difference(registries, &converted, &merged.root)).map_or(Ok(imported), Err)
+}
+
+/// The same for a project that stays with Compose. Its plan shows whether the files describe what runs.
+pub(super) async fn as_they_are(
+    connections: Connections<'_>,
+    found: &Project<'_>,
+    origin: &Origin,
+) -> Result<Imported, String> {
+    let scratch = scratch()?;
+    let here = Copies {
+        inventory: connections.run.inventory,
+        stack: found.name,
+        folder: scratch.path(),
+        origin,
+        profile: None,
+    };
+    let (files, _) = copy(connections, found, &Copies { profile: Some("*"), ..here }).await?;
+    let mut request = here.request(&origin.compose_files)?;
+    request.environment.insert("PWD".to_owned(), origin.folder.display().to_string());
+    let mut own = load::load(&request);
+    own.problems.extend(convert(&own, found.name).1);
+    match own.problems.iter().find(|problem| problem.is_error() && !problem.of_swarm) {
+        Some(problem) => {
+            Err(problem.message.replace(&*here.folder.to_string_lossy(), &origin.folder.to_string_lossy()))
+        }
+        None => Ok(found.with_files_as_they_are(origin, files, &own.root)),
+    }
+}
+
+fn scratch() -> Result<TempDir, String> {
+    tempfile::Builder::new()
         .permissions(Permissions::from_mode(0o700))
         .tempdir()
-        .map_err(|error| error.to_string())?;
-    let here = Copies { inventory: connections.run.inventory, stack, folder: scratch.path(), origin };
-    let (mut files, mut tried) = (BTreeMap::new(), BTreeSet::new());
+        .map_err(|error| error.to_string())
+}
+
+/// Fetches all files that the project reads, and merges them.
+async fn copy(
+    connections: Connections<'_>,
+    found: &Project<'_>,
+    here: &Copies<'_>,
+) -> Result<(BTreeMap<String, Vec<u8>>, load::Project), String> {
+    let origin = here.origin;
+    let mut files = BTreeMap::new();
+    let mut tried = BTreeSet::new();
     let mut asked = BTreeSet::from_iter(origin.compose_files.iter().cloned().chain([".env".to_owned()]));
     // A file names others, so they are known only one after another.
-    let own = loop {
+    loop {
         for path in &asked - &tried {
             match fetch(connections, found, &origin.folder.join(&path)).await {
                 Some(content) => drop(files.insert(path.clone(), here.save(&path, content)?)),
@@ -57,24 +109,19 @@ pub(super) async fn import(
         }
         let (own, converted) = here.read(&origin.compose_files)?;
         let inside = |path: &Path| {
-            below(here.folder, path).ok_or("they read a file outside their folder, or with an unusual name")
+            let name = path.file_name().unwrap_or_default().display();
+            below(here.folder, path).ok_or_else(|| {
+                format!("they read {name}, which is outside their folder, or has an unusual name")
+            })
         };
         asked = own.files(&converted).map(inside).collect::<Result<_, _>>()?;
         if asked.len() > MOST_FILES {
             return Err(format!("they read more than {MOST_FILES} files"));
         }
         if asked.is_subset(&tried) {
-            break own;
+            return Ok((files, own));
         }
-    };
-    let imported = found.with_own_files((stack, registries), origin, files, &own.root)?;
-    here.save(SWARM_FILE, imported.files[SWARM_FILE].content.clone())?;
-    let (merged, converted) = here.read(&imported.compose_files)?;
-    let error = merged.problems.iter().find(|problem| problem.is_error());
-    let error = error.map(|problem| {
-        problem.message.replace(&*here.folder.to_string_lossy(), &origin.folder.to_string_lossy())
-    });
-    error.or_else(|| found.difference(registries, &converted, &merged.root)).map_or(Ok(imported), Err)
+    }
 }
 
 /// None if it is not a file that can be read.
@@ -90,6 +137,7 @@ struct Copies<'a> {
     stack: &'a str,
     folder: &'a Path,
     origin: &'a Origin,
+    profile: Option<&'a str>,
 }
 
 impl Copies<'_> {
@@ -103,16 +151,17 @@ impl Copies<'_> {
     }
 
     fn read(&self, files: &[String]) -> Result<(load::Project, Stack), String> {
+        Ok(project::converted(&self.request(files)?, Some(self.inventory)))
+    }
+
+    fn request(&self, files: &[String]) -> Result<load::Request, String> {
         let paths =
             |files: &[String]| -> Vec<PathBuf> { files.iter().map(|file| self.folder.join(file)).collect() };
         let sources = Sources {
             compose_file: paths(files),
             env_file: paths(&self.origin.env_files),
-            ..Sources::default()
+            profile: Vec::from_iter(self.profile.map(str::to_owned)),
         };
-        let inventory = Some(self.inventory);
-        let request =
-            project::request(inventory, Some(self.stack), &sources).map_err(|failure| failure.text())?;
-        Ok(project::converted(&request, inventory))
+        project::request(Some(self.inventory), Some(self.stack), &sources).map_err(|failure| failure.text())
     }
 }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use skep_inventory::Diagnostic;
 use skep_inventory::{Inventory, Severity};
+use skep_stack::compose::{self, bind_on_node};
 use skep_stack::convert::{Stack, convert};
 use skep_stack::load::{Project, Request, load_with};
 use skep_stack::placed::bind_placed;
@@ -35,6 +36,8 @@ pub(crate) fn request(
     let mut environment = environment();
     let key = inventory.and_then(|inventory| inventory.serve.as_ref()?.age_key.as_ref()?.to_str());
     environment.extend(key.map(|path| (content::INVENTORY_KEY.to_owned(), path.to_owned())));
+    let folder = inventory.zip(name).and_then(|(inventory, name)| inventory.stack(name)?.folder.as_ref());
+    environment.extend(folder.map(|folder| ("PWD".to_owned(), folder.display().to_string())));
     if !sources.profile.is_empty() {
         environment.insert("COMPOSE_PROFILES".to_owned(), sources.profile.join(","));
     }
@@ -91,14 +94,23 @@ pub(crate) fn with_devices(
 ) -> (Project, Stack) {
     let mut project = load_with(request, Some(content::decrypted));
     volumes::prepare(&mut project, inventory);
+    let placed = inventory.map_or(&[][..], |inventory| &inventory.files);
+    let named = inventory.and_then(|inventory| inventory.stack(&project.name));
+    if let Some(named) = named {
+        bind_on_node(&mut project, named, placed);
+    }
     if project.problems.iter().any(|problem| problem.severity == Severity::Error && !problem.of_swarm) {
         return (project, Stack::default());
+    }
+    if named.is_some_and(|named| named.compose_on.is_some()) {
+        let stack = compose::check(&mut project);
+        return (project, stack);
     }
     let devices = devices::take(&mut project, hardware);
     let (mut stack, problems) = convert(&project, &project.name);
     project.problems.extend(problems);
     project.problems.extend(devices::add(&mut stack, &devices));
-    bind_placed(&mut stack, inventory.map_or(&[], |inventory| &inventory.files));
+    bind_placed(&mut stack, placed);
     (project, stack)
 }
 

@@ -2,9 +2,10 @@
 
 use futures_util::future::try_join_all;
 use skep_event::Command;
-use skep_gate::{Decision, Origin, StackChange};
+use skep_gate::{Allowed, Decision, Origin, StackChange};
 
 use super::START_LIMIT;
+use super::compose::commands;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
@@ -18,11 +19,17 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
     let (flow, manager, mut swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRm).await?;
     let connections = flow.connections();
     let mut decisions = Vec::new();
+    let mut of_projects = Vec::new();
     for stack in stacks {
+        let on_nodes = Box::pin(commands::plan_removal(connections, &swarm, stack)).await?;
+        let is_project = !on_nodes.is_empty();
+        of_projects.extend(on_nodes);
         let change = StackChange::remove(stack, &swarm);
         // A stack without services still has networks or configs to lose.
         if change.planned.shown.is_empty() {
-            common.printer().note(&format!("the swarm has no stack `{stack}`"));
+            if !is_project {
+                common.printer().note(&format!("the swarm has no stack `{stack}`"));
+            }
             continue;
         }
         decisions.push(gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await);
@@ -31,13 +38,25 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
     for decision in &decisions {
         flow.run.show_stack(&decision.plan().planned.shown);
     }
-    let Some(changes) = decisions.into_iter().map(Decision::allowed).collect::<Option<Vec<_>>>() else {
+    for decision in &of_projects {
+        flow.run.show_stack(&decision.plan().shown);
+    }
+    let Some((changes, projects)) = all_allowed(decisions).zip(all_allowed(of_projects)) else {
         return Ok(flow.end_on_swarm(exit::FAILED, None).await);
     };
-    if !changes.is_empty() && !flow.confirm("Remove this? Named volumes stay.") {
+    let is_idle = changes.is_empty() && projects.is_empty();
+    if !is_idle && !flow.confirm("Remove this? Named volumes stay.") {
         return Ok(flow.end_on_swarm(exit::FAILED, None).await);
+    }
+    // They may be in a network of the other stacks.
+    for project in &projects {
+        Box::pin(commands::remove(connections, &manager, &swarm, project)).await?;
     }
     let remove = async |change| execute::executor(&connections, &manager, change, START_LIMIT).remove().await;
     let others_run = try_join_all(changes.iter().map(remove)).await?;
     Ok(flow.end_on_swarm(exit::of(!others_run.contains(&false)), None).await)
+}
+
+fn all_allowed<P>(decisions: Vec<Decision<P>>) -> Option<Vec<Allowed<P>>> {
+    decisions.into_iter().map(Decision::allowed).collect()
 }

@@ -8,6 +8,8 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
+use crate::run::stack::compose::commands;
+use crate::run::stack::compose::select::{Selection, refuse};
 use crate::run::stack::options::Services;
 use crate::run::stack::select;
 use crate::run::workflow::Workflow;
@@ -15,6 +17,12 @@ use crate::run::{execute, gate};
 
 pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
+    refuse(
+        &inventory,
+        &arguments.stack,
+        "stack rollback",
+        "deploy its earlier files; a deployment that fails goes back by itself",
+    )?;
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRollback).await?;
     let services = select::services(&swarm, &arguments.stack, &arguments.services)?.into_iter();
     let change = StackChange::replace(services.filter_map(|it| Some((it, it.previous()?.clone()))), &swarm);
@@ -40,6 +48,10 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
 pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRestart).await?;
+    if let Some(project) = Selection::of(&inventory, &arguments.stack, &arguments.services) {
+        let went_well = Box::pin(commands::restart(&flow, &swarm, &project, arguments.timeout)).await?;
+        return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
+    }
     let services = select::services(&swarm, &arguments.stack, &arguments.services)?;
     let change = StackChange::restart(&services, &swarm);
     let connections = flow.connections();

@@ -31,7 +31,7 @@ fn git(inventory: &Inventory, arguments: &[&str]) -> Option<Vec<u8>> {
     output.status.success().then_some(output.stdout)
 }
 
-fn folder(inventory: &Inventory) -> Option<PathBuf> {
+pub(super) fn folder(inventory: &Inventory) -> Option<PathBuf> {
     Some(clean(&std::path::absolute(&inventory.path).ok()?).parent()?.to_owned())
 }
 
@@ -138,7 +138,7 @@ pub(super) fn untracked(run: &Run<'_>, (project, stack): &(Project, Stack)) -> O
     Some(files.filter(is_untracked).filter_map(|path| relative(&path, &folder)).collect())
 }
 
-fn relative(path: &Path, folder: &Path) -> Option<PathBuf> {
+pub(super) fn relative(path: &Path, folder: &Path) -> Option<PathBuf> {
     let mut above = folder.ancestors().enumerate();
     above
         .find_map(|(steps, above)| Some(Path::new(&"../".repeat(steps)).join(path.strip_prefix(above).ok()?)))

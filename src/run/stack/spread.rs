@@ -16,12 +16,19 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
+use crate::run::stack::compose::select::refuse;
 use crate::run::workflow::DO_THIS;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, gate};
 
 pub(crate) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
+    refuse(
+        &inventory,
+        stack.unwrap_or_default(),
+        "stack spread",
+        "a project stays on the node of its `compose_on`",
+    )?;
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackSpread).await?;
     if let Some(stack) = stack.filter(|stack| of_stack(&swarm.services, stack).next().is_none()) {
         return Err(unknown_stack(stack));

@@ -18,6 +18,7 @@ use skep_stack::plan::{StackPlan, advice, of_stack};
 use skep_stack::replaces;
 use skep_view::report::{Level, finding};
 
+use super::containers::Changes;
 use super::options::Sources;
 use super::rivals::while_stopped;
 use super::{START_LIMIT, project};
@@ -27,6 +28,7 @@ use crate::run::failure::Failure;
 use crate::run::image::ask_engines;
 use crate::run::inputs::load;
 use crate::run::options::Common;
+use crate::run::stack::compose::select::refuse;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, gate};
 
@@ -59,7 +61,8 @@ pub(super) async fn compare(
     plan: &mut StackPlan,
 ) {
     let (engines, faults) =
-        super::containers::read(connections, |node| old.iter().any(|it| it.node == *node), None).await;
+        super::containers::read(connections, |node| old.iter().any(|it| it.node == *node), Changes::OfNone)
+            .await;
     let projects =
         Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(connections.run.inventory)));
     let specs = stack.services.iter().map(|service| service.spec());
@@ -140,6 +143,12 @@ pub(super) async fn around(
 
 pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
     let inventory = load(common)?;
+    refuse(
+        &inventory,
+        name,
+        "stack switch-back",
+        "if it runs in the swarm, switch back before you add `compose_on`",
+    )?;
     let is_known = inventory.stacks.iter().any(|stack| stack.name == name);
     let request =
         project::request(Some(&inventory), Some(name), &Sources::default()).ok().filter(|_| is_known);

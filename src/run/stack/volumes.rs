@@ -21,6 +21,7 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
+use crate::run::stack::compose::select::refuse;
 use crate::run::workflow::{DO_THIS, Workflow};
 
 /// The volumes that each node may need.
@@ -31,6 +32,12 @@ type OldVolumes = BTreeMap<NodeName, BTreeMap<String, OldVolume>>;
 
 pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
+    refuse(
+        &inventory,
+        stack,
+        "stack recreate-volumes",
+        "give a volume with new options a new name, and deploy the project",
+    )?;
     let mut flow = Workflow::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
     flow.run.words = vec![stack.to_owned()];
     let mut old = match crate::run::manager::of(&flow.run, &flow.fleet) {

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use skep_docker::Spec;
+use skep_docker::{Spec, SwarmSnapshot};
 use skep_event::part::{Intention, Part};
 use skep_exec::apply::ledger;
 use skep_exec::apply::stack::{Manager, Resolve};
 use skep_inventory::Inventory;
-use skep_plan::cluster::Choices;
 use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::cluster::{Choices, Host};
 use skep_stack::convert::Stack;
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
@@ -22,6 +22,7 @@ use crate::run::failure::Failure;
 use crate::run::manager;
 use crate::run::options::Common;
 use crate::run::outlook::{self, Stage};
+use crate::run::stack::compose::deploy::Planner;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::options::Sources;
 use crate::run::stack::{START_LIMIT, project, served};
@@ -51,6 +52,10 @@ impl Stacks {
         };
         let mut pending = false;
         for read in &self.0 {
+            if lacks_engine(connections, read) {
+                connections.run.common.cue(Cue::Foresee(intended(connections, read)));
+                continue;
+            }
             let prepared = prepare(connections, &manager, read).await?;
             pending |= !prepared.shown.is_empty();
             connections.run.show_stack(&prepared.shown);
@@ -64,11 +69,12 @@ impl Stacks {
         let mut parts = Vec::new();
         for read in &self.0[first..] {
             let prepared = match &manager {
-                Some(manager) => Box::pin(prepare(connections, manager, read)).await.ok(),
-                None => None,
+                Some(manager) => {
+                    Box::pin(prepare(connections, manager, read)).await.ok().map(|prepared| prepared.shown)
+                }
+                None => Box::pin(without_swarm(connections, read)).await,
             };
-            parts
-                .push(prepared.map_or_else(|| intended(connections, read), |prepared| prepared.shown.into()));
+            parts.push(prepared.map_or_else(|| intended(connections, read), Part::from));
         }
         parts
     }
@@ -172,7 +178,25 @@ async fn prepare<'a>(
 ) -> Result<Prepared<'a>, Failure> {
     let options = Options { prune: true, ..Options::default() };
     let observed = manager.snapshot().await?;
-    Prepared::make(connections, manager, &observed, read, Resolve::Always, &options, None).await
+    // As with `docker compose up`, a project keeps its images.
+    let is_project = connections.run.inventory.compose_on(&read.0.name).is_some();
+    let resolve = if is_project { Resolve::Changed } else { Resolve::Always };
+    Prepared::make(connections, manager, &observed, read, resolve, &options, None).await
+}
+
+/// Whether this is a project whose node is off, or gets its engine in this plan.
+fn lacks_engine(connections: Connections<'_>, (project, _): &(Project, Stack)) -> bool {
+    let node = connections.run.inventory.compose_on(&project.name);
+    node.is_some_and(|node| connections.fleet.hosts.get(node).and_then(Host::engine).is_none())
+}
+
+/// A project may run before the swarm exists.
+async fn without_swarm(connections: Connections<'_>, read: &(Project, Stack)) -> Option<StackPlan> {
+    let swarm = SwarmSnapshot::default();
+    let planner = Planner::of(connections, connections.run.inventory, None, &swarm, read)?;
+    let (shown, _) =
+        planner.plan(Resolve::Never, &Options { prune: true, ..Options::default() }).await.ok()?;
+    Some(shown)
 }
 
 /// What skep intends for a stack that it cannot compare with a swarm. In a new swarm, it creates all services.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::{LogRange, Manager, logs};
+use skep_stack::compose::Note;
 use skep_view::report::Overview;
 use skep_view::web::{self, Access, Feed, LogRequest};
 use tokio::net::TcpListener;
@@ -84,7 +85,16 @@ async fn answer_requests(mut requests: mpsc::Receiver<LogRequest>, running: watc
 
 async fn follow(LogRequest { service, lines }: &LogRequest, running: Running) -> Result<(), String> {
     let (manager, swarm) = running.ok_or("no manager answers, so there are no logs")?;
-    let id = swarm.service(service).ok_or("the swarm no longer has this service")?.id();
+    let mut projects = swarm.members.iter().flat_map(Note::on_member);
+    let id = match swarm.service(service) {
+        Some(found) => found.id(),
+        None if projects.any(|note| service.starts_with(&format!("{}_", note.name))) => {
+            return Err(format!(
+                "only its node has the logs of a Compose project; run `skep stack logs {service}`"
+            ));
+        }
+        None => return Err("the swarm no longer has this service".to_owned()),
+    };
     let range = LogRange { tail: Some(TAIL), since: None, follow: true };
     let own = manager.apart();
     let log = logs(own.api(), id, range).await.map_err(|error| error.to_string())?;

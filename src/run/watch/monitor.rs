@@ -98,6 +98,9 @@ impl Monitor {
         });
         let observed = running.and_then(Result::ok).map(Arc::new);
         let mut status = status(health, unreachable, &look, observed.as_deref(), &floating::sockets(&view));
+        let of_projects = skep_watch::project_services(&view, &observed.clone().unwrap_or_default());
+        status.services.extend(of_projects.into_iter().map(|one| one.health));
+        status.services.sort_by(|one, other| one.service.cmp(&other.service));
         status.floating = floating::holders(&view);
         status.obstacles = view.obstacles.clone();
         status.usage = view

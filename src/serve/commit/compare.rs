@@ -6,6 +6,7 @@ use ring::hmac::Key;
 use skep_docker::SwarmSnapshot;
 use skep_event::Command;
 use skep_exec::apply::stack::Resolve;
+use skep_plan::plan::serve::{host_sums, project_key};
 use skep_stack::convert::Stack;
 use skep_stack::health::Condition;
 use skep_stack::ledger::{Ledger, ServiceRecord, Standing, fingerprint};
@@ -14,23 +15,27 @@ use skep_stack::plan::{Options, ServiceAction, ServicePlan, StackPlan, of_stack}
 
 use super::read::CommitFiles;
 
-use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::stack::deploy::Prepared;
 use crate::run::workflow::Workflow;
+use crate::run::{Run, exit};
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
 
 /// Begins a run about the stacks. With backups, the facts of the nodes say which of them has which volume, if
 /// `skep serve` has a login to them.
-pub(super) async fn workflow<'r>(reconciler: &Reconciler, run: Run<'r>) -> Workflow<'r> {
+pub(super) async fn workflow<'r>(reconciler: &Reconciler, run: Run<'r>, stack: &str) -> Workflow<'r> {
     let mut flow = Workflow::without_hosts(run);
     if flow.run.inventory.backup.is_some() {
         flow.fleet.hosts = reconciler.nodes.look().await;
     }
     if !reconciler.installation.settings.policy.hosts {
         flow.access.limited = Some(reconciler.nodes.clone());
+        let given = reconciler.installation.settings.host_sums.get(&project_key(stack));
+        if given == host_sums(flow.run.inventory).get(&project_key(stack)) {
+            flow.access.unlimited.extend(flow.run.inventory.compose_on(stack).cloned());
+        }
     }
     flow
 }
@@ -43,7 +48,7 @@ pub(super) async fn plan(
     observed: &SwarmSnapshot,
 ) -> Result<StackPlan, Failure> {
     let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::StackDiff)?;
-    let flow = workflow(reconciler, run).await;
+    let flow = workflow(reconciler, run, &read.1.name).await;
     let options = Options { prune: true, ..Options::default() };
     let prepared = Prepared::make(
         flow.connections(),
@@ -73,11 +78,22 @@ pub(super) async fn records(
     let mut sums = BTreeMap::new();
     for read in &files.stacks {
         let stack = &read.1.name;
-        let plan = plan(reconciler, files, read, &observed).await?;
+        let plan = match plan(reconciler, files, read, &observed).await {
+            // Its node is off, or waits for `skep up`. That must not fail a commit which changes only other stacks.
+            Err(failure)
+                if failure.code == exit::UNREACHABLE && files.inventory.compose_on(stack).is_some() =>
+            {
+                StackPlan::of(stack)
+            }
+            plan => plan?,
+        };
         let mut deployed = ledger.sources.get(stack).cloned().unwrap_or_default();
-        let wanted = sources::of(key, read);
+        let wanted = sources::of(key, read, &files.inventory);
         deployed.retain(|own, _| {
-            wanted.contains_key(own) || observed.service(&format!("{stack}_{own}")).is_some()
+            let name = format!("{stack}_{own}");
+            wanted.contains_key(own)
+                || observed.service(&name).is_some()
+                || plan.services.iter().any(|one| one.name == name)
         });
         let mut records = BTreeMap::new();
         for service in &plan.services {
@@ -117,5 +133,6 @@ pub(super) async fn records(
 fn is_as_committed(service: &ServicePlan, plan: &StackPlan, has_begun: bool) -> bool {
     let mut unwell = plan.unsettled.iter().filter(|health| health.service == service.name);
     service.fate == ServiceAction::Unchanged
-        && !unwell.any(|health| has_begun || health.condition == Condition::Stopped)
+        && !unwell
+            .any(|health| has_begun || (health.condition == Condition::Stopped && plan.project.is_none()))
 }

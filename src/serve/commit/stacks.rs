@@ -8,7 +8,7 @@ use skep_agent::host::locked;
 use skep_docker::{Spec, SwarmSnapshot, request};
 use skep_event::{Command, Event};
 use skep_exec::apply::stack::Resolve;
-use skep_plan::plan::serve::files_key;
+use skep_plan::plan::serve::{files_key, project_key};
 use skep_stack::convert::{Service, Stack};
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
@@ -57,8 +57,8 @@ impl Deployment<'_> {
 
     async fn stack(&self, read: &(Project, Stack), waiting: &mut Vec<String>) -> Result<(), Failure> {
         let stack = &read.1;
-        let (mut deployed, wanted) =
-            (self.ledger.sources.get(&stack.name).cloned().unwrap_or_default(), sources::of(self.key, read));
+        let mut deployed = self.ledger.sources.get(&stack.name).cloned().unwrap_or_default();
+        let wanted = sources::of(self.key, read, &self.files.inventory);
         let mut changed = changed(&deployed, &wanted);
         changed.retain(|key| !self.ledger.is_paused(&stack.name, key));
         for service in stack.services.iter().filter(|service| self.lacks_files(service)) {
@@ -70,7 +70,12 @@ impl Deployment<'_> {
         let swarm = self.reconciler.manager.task_snapshot().await?;
         let due = stack.services.iter().filter(|service| changed.contains(&service.key));
         let specs: Vec<_> = due.map(|service| service.spec().clone()).collect();
-        if specs.iter().any(|spec| self.needs_up(spec, &swarm)) || self.cannot_pin(&specs, &swarm) {
+        let has_to_wait = if self.is_project(stack) {
+            self.project_waits(stack)
+        } else {
+            specs.iter().any(|spec| self.needs_up(spec, &swarm)) || self.cannot_pin(&specs, &swarm)
+        };
+        if has_to_wait || self.behind.contains(&project_key(&stack.name)) {
             waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
             return Ok(());
         }
@@ -83,6 +88,18 @@ impl Deployment<'_> {
         deployed.retain(|key, _| !changed.contains(key));
         deployed.extend(wanted.into_iter().filter(|(key, _)| changed.contains(key)));
         self.reconciler.note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone()))).await
+    }
+
+    fn is_project(&self, stack: &Stack) -> bool {
+        self.files.inventory.compose_on(&stack.name).is_some()
+    }
+
+    /// A project is deployed as a whole, so one service holds all back.
+    fn project_waits(&self, stack: &Stack) -> bool {
+        stack
+            .services
+            .iter()
+            .any(|service| self.ledger.is_paused(&stack.name, &service.key) || self.lacks_files(service))
     }
 
     /// Whether a service needs a switch, which the limited login cannot do, or a name or label that no node has yet.
@@ -115,7 +132,12 @@ impl Deployment<'_> {
 
     async fn deploy(&self, read: &(Project, Stack), changed: &BTreeSet<String>) -> Result<(), Failure> {
         let (manager, stack) = (&self.reconciler.manager, &read.1);
-        let observed = self.observe_with_networks(stack).await?;
+        // The external network of a project is often a bridge of its node.
+        let observed = if self.is_project(stack) {
+            manager.snapshot().await?
+        } else {
+            self.observe_with_networks(stack).await?
+        };
         let running = of_stack(&observed.services, &stack.name).map(|service| service.name().to_owned());
         let mut kept: Vec<_> =
             running.chain(stack.services.iter().map(|service| service.name.clone())).collect();
@@ -124,7 +146,7 @@ impl Deployment<'_> {
         let mut run =
             Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
         let causes = note_failures(&mut run);
-        let flow = compare::workflow(self.reconciler, run).await;
+        let flow = compare::workflow(self.reconciler, run, &stack.name).await;
         // Only `serve.images` decides when a tag gets another image.
         let prepared = Prepared::make(
             flow.connections(),
@@ -137,7 +159,14 @@ impl Deployment<'_> {
         )
         .await?;
         let how = DeployMode { sends_logins: true, limit: START_LIMIT };
-        let went_well = carry_out(&flow, manager, &prepared, how).await?;
+        let went_well = match carry_out(&flow, manager, &prepared, how).await {
+            // It has gone back to its last files, and another try would only stop it again.
+            Err(failure) if self.is_project(stack) && !locked(&causes).is_empty() => {
+                flow.run.print_failure(&failure);
+                false
+            }
+            done => done?,
+        };
         flow.end_on_swarm(exit::of(went_well), None).await;
         let problem =
             prepared.shown.problems.first().map(|problem| format!("{}; {}", problem.message, problem.help()));

@@ -7,6 +7,10 @@ use crate::support::{Bench, confirmed as skep};
 
 /// Offers the installed `docker.io` under a higher version. `change` is a command that may alter its files in `p`.
 fn offer(bench: &Bench, suffix: &str, change: &str) {
+    offer_on(bench, &NODES.map(|(node, _)| node), suffix, change);
+}
+
+pub(crate) fn offer_on(bench: &Bench, nodes: &[&str], suffix: &str, change: &str) {
     let build = format!(
         "set -e; mkdir -p /var/tmp/newer; cd /var/tmp/newer; rm -rf p
         [ -e original ] || {{ apt-get update -qq; apt-get download -qq docker.io; mv docker.io_*.deb original; }}
@@ -15,12 +19,12 @@ fn offer(bench: &Bench, suffix: &str, change: &str) {
         {{ dpkg-deb -f new.deb; echo Filename: ./new.deb; echo Size: $(stat -c %s new.deb)
           echo SHA256: $(sha256sum new.deb | cut -d' ' -f1); }} >Packages"
     );
-    bench.on("n1", &build);
-    for (node, _) in NODES {
+    bench.on(nodes[0], &build);
+    for &node in nodes {
         bench.on(node, "mkdir -p /var/tmp/newer; echo 'deb [trusted=yes] file:/var/tmp/newer ./' >/etc/apt/sources.list.d/newer.list");
         for file in ["/var/tmp/newer/new.deb", "/var/tmp/newer/Packages"] {
-            if node != "n1" {
-                fs::copy(bench.path_on("n1", file), bench.path_on(node, file)).unwrap();
+            if node != nodes[0] {
+                fs::copy(bench.path_on(nodes[0], file), bench.path_on(node, file)).unwrap();
             }
         }
     }

@@ -11,7 +11,7 @@ use crate::support::{Bench, sh};
 const BOARD: &str = BOARDS[0];
 
 /// Debian has no package of Traefik.
-const INSTALL_TRAEFIK: &str =
+pub(crate) const INSTALL_TRAEFIK: &str =
     "micromamba create --quiet --yes --no-deps --prefix \"$PWD/traefik\" --channel conda-forge traefik=3.6";
 
 const CURL: &str = "curl -sS --max-time 20 --cacert /srv/acme/root.pem";

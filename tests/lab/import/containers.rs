@@ -6,7 +6,7 @@ use skep::lab::Spec;
 
 use crate::support::{Bench, confirmed};
 
-pub(super) const IMAGE: &str = "cd $(mktemp -d); mkdir bin; cp /bin/busybox bin; for name in sh sleep httpd wget cat; do ln -s busybox bin/$name; done
+pub(crate) const IMAGE: &str = "cd $(mktemp -d); mkdir bin; cp /bin/busybox bin; for name in sh sleep httpd wget cat; do ln -s busybox bin/$name; done
     tar -c bin | docker import -c 'ENV PATH=/bin USUAL=1' -c 'CMD [\"sleep\", \"9999\"]' -c 'VOLUME /kept' - localhost/box:1";
 
 const CONTAINERS: &str = r#"set -e; mkdir /srv/www; echo hello >/srv/www/index.html
@@ -73,7 +73,7 @@ pub(super) fn run(release: Option<&str>) {
         .prints("my.web")
         .prints("`pid`")
         .prints("shares the network front with two");
-    bench.skep(&["stack", "import", "vpn"]).exits(6).says("keeps running as it is");
+    bench.skep(&["stack", "import", "vpn", "--swarm"]).exits(6).says("keeps running as it is");
     bench
         .skep(&["stack", "import", "my.web"])
         .exits(0)

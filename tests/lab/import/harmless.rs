@@ -35,8 +35,8 @@ pub(super) fn neighbours() {
          docker run -d --init --name admin --network inner -p 9000:80 localhost/box:1 &&
          docker run -d --init --name system --security-opt systempaths=unconfined localhost/box:1",
     );
-    confirmed(bench, "stack import admin").exits(6).says("its port 80 only on 127.0.0.1");
-    confirmed(bench, "stack import system").exits(6).says("`security_opt: systempaths`");
+    confirmed(bench, "stack import admin --swarm").exits(6).says("its port 80 only on 127.0.0.1");
+    confirmed(bench, "stack import system --swarm").exits(6).says("`security_opt: systempaths`");
 
     bench.on("n1", "docker node update --availability drain n1");
     confirmed(bench, "stack import blog").exits(1).says("nothing was written");

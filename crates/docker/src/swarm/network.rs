@@ -71,6 +71,11 @@ impl Network {
         self.driver == "overlay"
     }
 
+    /// Whether containers may join it that are not tasks.
+    pub fn is_attachable(&self) -> bool {
+        self.json["Attachable"] == true
+    }
+
     /// Whether the swarm has accepted it, but has given it no addresses. Its tasks stay `new`.
     pub fn is_unallocated(&self) -> bool {
         self.is_unallocated

@@ -23,6 +23,7 @@ pub use repository::{counted, held_snapshots, listed_files, stored_states, write
 pub use repository::{listed_snapshots, stored_state, stored_swarm};
 
 use super::Executor;
+use super::project::Compose;
 use super::script::Script;
 
 /// The words that stand for places in scripts.
@@ -102,6 +103,8 @@ impl Executor<'_> {
                     Err(fault(missing).help(format!("run `skep volume repair --limit {of}`")))
                 });
             }
+            StopProject { project } => return Compose::new(self.session(node)?, project).stop(&[]).await,
+            StartProject { project, services } => return self.start_project(node, project, services).await,
             AwaitStop { volumes } => Job::AwaitStop(volumes.clone()),
             Swap { volume, labels, .. } => Job::Swap(volume.clone(), labels.clone()),
             RemoveCopy { volume } => Job::Remove(volume.clone()),

@@ -12,6 +12,7 @@ use skep_plan::cluster::overlay::{self, Path};
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::task_effect::{Absence, TaskEffect};
 use skep_plan::plan::{Action, Step};
+use skep_stack::compose::Note;
 
 use super::overlay::{AFTER_A_JOIN, AFTER_A_RESTART};
 use super::stack::compare::{Comparer, unknown};
@@ -22,6 +23,8 @@ use super::{Executor, any_failed, locked};
 pub(super) struct Baseline {
     /// Empty until the swarm has been read.
     promises: OnceLock<Promises>,
+    /// The services of Compose projects that have to run.
+    projects: Vec<(NodeName, Note)>,
     /// The nodes whose engines have restarted.
     restarted: Mutex<BTreeSet<NodeName>>,
     /// The nodes whose packets have to be tried, because they have joined or restarted since the last comparison.
@@ -31,8 +34,8 @@ pub(super) struct Baseline {
 }
 
 impl Baseline {
-    pub(super) fn new(promises: Option<Promises>) -> Self {
-        Self { promises: promises.map(OnceLock::from).unwrap_or_default(), ..Self::default() }
+    pub(super) fn new(promises: Option<Promises>, projects: Vec<(NodeName, Note)>) -> Self {
+        Self { projects, promises: promises.map(OnceLock::from).unwrap_or_default(), ..Self::default() }
     }
 
     /// Notes a step that is done.
@@ -141,6 +144,10 @@ impl Executor<'_> {
         let mut differences = self.compare_services(node, moment).await;
         if moment == Moment::AllAreBack {
             differences.extend(self.compare_paths(node).await);
+            for (own, note) in &self.baseline.projects {
+                differences
+                    .extend(Box::pin(self.await_project(own, note)).await.into_iter().map(Difference::from));
+            }
         }
         differences
     }

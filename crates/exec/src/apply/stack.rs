@@ -5,7 +5,7 @@ pub mod change;
 pub(super) mod compare;
 mod deploy;
 mod images;
-mod logs;
+pub(super) mod logs;
 mod networks;
 mod pins;
 mod remove;

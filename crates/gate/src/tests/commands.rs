@@ -7,6 +7,7 @@ use std::path::Path;
 use futures_util::FutureExt;
 use skep_agent::backup::volume::Volume;
 use skep_agent::facts::hardware::Hardware;
+use skep_agent::facts::projects::ProjectContainer;
 use skep_event::Command;
 use skep_inventory::model::Role;
 use skep_plan::plan::backup::BackupAction;
@@ -37,6 +38,7 @@ const NAMES: [&str; OF_TASKS.len()] = [
     "binds",
     "files",
     "address",
+    "projects",
 ];
 
 /// How a command reaches the nodes.
@@ -315,4 +317,30 @@ fn a_commit_starts_no_service_beside_one_that_was_renamed_by_hand() {
     let problems = &decision.plan().planned.shown.problems;
     let is_it = |it: &Finding| it.message.contains("beside shop_store") && it.help().contains("push it");
     assert!(problems.iter().any(is_it), "{problems:?}");
+}
+
+#[test]
+fn a_project_is_named_and_awaited_if_its_engine_stops_but_not_in_a_drain() {
+    let mut home = Home::new();
+    let projects = &mut home.world.hosts.get_mut(&"n2".into()).unwrap().facts.surroundings.projects;
+    projects.notes.push(include_str!("../../../../tests/fixtures/project/note-v1.json").to_owned());
+    projects.containers.push(ProjectContainer {
+        project: "home".into(),
+        service: "db".into(),
+        status: "Up 2 days".into(),
+        ..ProjectContainer::default()
+    });
+    let judged = |plan: Plan| {
+        let verdict = check(&plan, &home.input()).verdict().clone();
+        let rows = verdict.table.into_iter().filter(|row| row.service.starts_with("home_"));
+        let awaited = verdict.projects.iter().map(|(_, note)| format!("; awaits {}", note.label()));
+        String::from_iter(rows.map(|row| row.what).chain(awaited))
+    };
+    assert_eq!(judged(on_n2([set("drain")])), "");
+    assert_eq!(
+        judged(on_n2([SwarmAction::RestartEngine { node_id: "n2".into() }])),
+        "stops with the engine of n2; awaits db"
+    );
+    assert_eq!(judged(plan("n2", [Action::PowerOff])), "stops with n2");
+    assert_eq!(judged(plan("n3", [Action::PowerOff])), "");
 }

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 use skep_docker::{COMPOSE_PROJECT, Info, text};
 use skep_inventory::model::Inventory;
+use skep_stack::compose::VERSION_LABEL;
 use skep_stack::convert::literal;
 
 use super::project::Engine;
@@ -15,7 +16,7 @@ use super::values::{items, pairs, words};
 use crate::document::Part;
 
 /// The shared memory that a container has by default.
-const SHARED_MEMORY: u64 = 64 << 20;
+pub(super) const SHARED_MEMORY: u64 = 64 << 20;
 
 /// All details of a container and of its image.
 #[derive(Clone, Copy)]
@@ -95,7 +96,8 @@ impl<'a> Inspected<'a> {
                 "Command": command,
                 "Args": arguments,
                 "Hostname": hostname.map(literal),
-                "Env": self.environment(),
+                // A swarm would read `{{` as the start of a template.
+                "Env": Vec::from_iter(self.environment().into_iter().map(literal)),
                 "Labels": self.labels(),
                 "User": self.own("User"),
                 "Dir": self.own("WorkingDir"),
@@ -139,18 +141,18 @@ impl<'a> Inspected<'a> {
         }
     }
 
-    /// A swarm would read `{{` as the start of a template.
-    fn environment(self) -> Vec<String> {
+    pub(super) fn environment(self) -> Vec<&'a str> {
         let usual = BTreeSet::from_iter(words(&self.image["Config"]["Env"]));
         words(&self.container["Config"]["Env"])
             .filter(|one| one.contains('=') && !usual.contains(one))
-            .map(literal)
             .collect()
     }
 
     fn labels(self) -> Map<String, Value> {
         let is_own = |(key, value): &(&str, &str)| {
-            !["com.docker.compose.", "desktop.docker.io/"].iter().any(|tool| key.starts_with(tool))
+            !["com.docker.compose.", VERSION_LABEL, "desktop.docker.io/"]
+                .iter()
+                .any(|tool| key.starts_with(tool))
                 && self.image["Config"]["Labels"][key] != *value
         };
         pairs(&self.container["Config"]["Labels"])

@@ -106,6 +106,19 @@ pub(super) enum Gap<'a> {
     Protective(&'a str),
 }
 
+impl<'a> Gap<'a> {
+    /// The setting, such as `cgroup: host`.
+    pub(super) fn setting(self) -> &'a str {
+        let (Lost(setting) | Needed(setting) | Protective(setting)) = self;
+        setting
+    }
+
+    /// Its first word.
+    pub(super) fn key(self) -> &'a str {
+        self.setting().split([':', ' ']).next().unwrap_or_default()
+    }
+}
+
 impl<'a> Inspected<'a> {
     /// `engine` is the answer to `/info`, which has the defaults.
     pub(super) fn gaps(self, engine: &Value) -> BTreeSet<Gap<'a>> {

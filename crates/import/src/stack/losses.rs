@@ -168,7 +168,11 @@ fn temporary_binds(project: &Project<'_>, key: &str, container: Inspected<'_>) -
     ))
 }
 
-fn files_in_container(project: &Project<'_>, _: &str, container: Inspected<'_>) -> Option<Finding> {
+pub(super) fn files_in_container(
+    project: &Project<'_>,
+    _: &str,
+    container: Inspected<'_>,
+) -> Option<Finding> {
     let mut files = project.own_files(container);
     files.retain(|path| !SCRATCH.iter().any(|folder| Path::new(path).starts_with(folder)));
     if files.is_empty() {

@@ -95,7 +95,7 @@ fn impossible_settings(project: &Project<'_>, key: &str, container: Inspected<'_
         .then(|| advice(format!("{key} has {}, which a swarm cannot do", list(&settings)), help))
 }
 
-fn no_way_back(_: &Project<'_>, key: &str, container: Inspected<'_>) -> Option<Finding> {
+pub(super) fn no_way_back(_: &Project<'_>, key: &str, container: Inspected<'_>) -> Option<Finding> {
     let message = format!("{key} is deleted when it stops, so there would be no way back");
     (container.host()["AutoRemove"] == true)
         .then(|| advice(message, "start it without `--rm`, and import it again"))
@@ -181,7 +181,7 @@ fn unlisted_devices(project: &Project<'_>, key: &str, container: Inspected<'_>) 
     ))
 }
 
-fn different_replicas(project: &Project<'_>, key: &str, first: Inspected<'_>) -> Option<Finding> {
+pub(super) fn different_replicas(project: &Project<'_>, key: &str, first: Inspected<'_>) -> Option<Finding> {
     let mounts = |container: &Inspected<'_>| container.mounts(|_| Value::Null);
     let differ = project.services[key].iter().any(|one| one.runs() && mounts(one) != mounts(&first));
     let help = "scale it to one container, and import it again";

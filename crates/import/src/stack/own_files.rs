@@ -18,11 +18,15 @@ use super::project::{Project, conditions};
 use super::project_networks::TRAEFIK_NETWORK;
 use super::secrets::has_secret;
 use super::values::{items, words};
+use super::variables::Variables;
 use super::{Imported, Writer};
 use crate::document::Part;
 
 /// The name of the added file.
 pub const SWARM_FILE: &str = "swarm.yml";
+
+/// The name of the added file of a project that stays with Compose.
+pub const NODE_FILE: &str = "on-node.yml";
 
 const HEADING: &str = "# What a swarm needs in addition to the other files. Values here win.\n\n";
 
@@ -44,7 +48,8 @@ pub struct Origin {
 pub fn below(folder: &Path, path: &Path) -> Option<String> {
     let rest = path.strip_prefix(folder).ok()?.to_str()?;
     let is_plain = |part: &str| {
-        !["", ".", "..", ".git", ".gitignore", SWARM_FILE].contains(&part.to_ascii_lowercase().as_str())
+        !["", ".", "..", ".git", ".gitignore", SWARM_FILE, NODE_FILE]
+            .contains(&part.to_ascii_lowercase().as_str())
             && part.chars().all(|sign| sign.is_ascii_alphanumeric() || "._-".contains(sign))
     };
     rest.split('/').all(is_plain).then(|| rest.to_owned())
@@ -152,20 +157,7 @@ impl Project<'_> {
         };
         imported.compose_files =
             origin.compose_files.iter().cloned().chain([SWARM_FILE.to_owned()]).collect();
-        for (path, content) in files {
-            let text = String::from_utf8_lossy(&content);
-            let is_compose =
-                [".yml", ".yaml"].iter().any(|end| path.ends_with(end)) && text.contains("services:");
-            let mut configs = own
-                .get("configs")
-                .into_iter()
-                .flat_map(Yaml::entries)
-                .filter_map(|it| word(it.value.get("file")?));
-            let is_plain_config =
-                configs.any(|file| file.trim_start_matches("./") == path) && !has_secret(&text);
-            let is_private = !(is_compose || is_plain_config) || whole.variables.are_in(&text);
-            imported.add(&path, content, is_private);
-        }
+        imported.add_copies(files, own, &whole.variables);
         imported.add(SWARM_FILE, format!("{HEADING}{}", document.to_yaml()).into(), false);
         Ok(imported.with_ignore_file())
     }
@@ -203,6 +195,26 @@ impl Project<'_> {
     }
 }
 
+impl Imported {
+    /// Adds the files of a project, whose merged content is `own`. Only those that are known to have no secret may go into git.
+    pub(super) fn add_copies(&mut self, files: BTreeMap<String, Vec<u8>>, own: &Yaml, secrets: &Variables) {
+        for (path, content) in files {
+            let text = String::from_utf8_lossy(&content);
+            let is_compose =
+                [".yml", ".yaml"].iter().any(|end| path.ends_with(end)) && text.contains("services:");
+            let mut configs = own
+                .get("configs")
+                .into_iter()
+                .flat_map(Yaml::entries)
+                .filter_map(|it| word(it.value.get("file")?));
+            let is_plain_config =
+                configs.any(|file| file.trim_start_matches("./") == path) && !has_secret(&text);
+            let is_private = !(is_compose || is_plain_config) || secrets.are_in(&text);
+            self.add(&path, content, is_private);
+        }
+    }
+}
+
 /// The keys that would mean something else in a swarm.
 fn meant_otherwise(container: Inspected<'_>) -> Vec<&'static str> {
     let mut keys = vec!["mem_reservation"];
@@ -218,7 +230,7 @@ fn without_reserved_memory(service: &Yaml) -> Option<Part> {
     Some(Part::map([("reservations", Part::map([("memory", Part::Absent.overriding())]))]))
 }
 
-fn word(node: &Yaml) -> Option<&str> {
+pub(super) fn word(node: &Yaml) -> Option<&str> {
     if let yaml::Value::Text(text) | yaml::Value::Plain(text) = &node.value { Some(text) } else { None }
 }
 

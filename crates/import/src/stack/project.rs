@@ -167,7 +167,7 @@ impl<'a> Project<'a> {
         options
     }
 
-    fn dependencies(&self, container: Inspected<'_>) -> Part {
+    pub(super) fn dependencies(&self, container: Inspected<'_>) -> Part {
         let mut all = self.noted_dependencies(container);
         all.extend(self.awaited_health(container));
         if all.values().all(|condition| *condition == STARTED) {

@@ -1,9 +1,15 @@
 //! Section `stacks`.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use super::{Checker, is_word, texts};
 use crate::file;
 use crate::located_value::Spot;
-use crate::model::Stack;
+use crate::model::{NodeName, Stack};
+
+/// Each project has a folder here, unless it names another one.
+const PROJECTS: &str = "/srv/compose";
 
 /// The longest name of a stack. Together with the name of a service, it must fit into 63 characters.
 const LONGEST: usize = 50;
@@ -65,12 +71,33 @@ impl Checker<'_> {
             let message = format!("the stack `{}` has no compose file", name.value);
             self.error(name, message, "write `files: [FILE]`");
         }
+        if stack.compose_on.is_some() && name.to_lowercase() != name.value {
+            self.refuse(name, "cannot be the name of a Compose project", "use lower-case letters");
+        }
+        let first_name = stack.was.as_ref().unwrap_or(name);
+        let usual_folder = stack.compose_on.is_some().then(|| Path::new(PROJECTS).join(&first_name.value));
         Stack {
+            compose_on: stack.compose_on.as_ref().map(|node| self.known_node(node)),
+            folder: stack
+                .folder
+                .as_ref()
+                .map(|path| self.node_path(path, "a stack's folder"))
+                .or(usual_folder),
             name: name.value.clone(),
             files: self.local_paths(&stack.files),
             env_files: self.local_paths(&stack.env_files),
             needs: texts(&stack.needs),
             was: stack.was.as_ref().map(|was| was.value.clone()),
         }
+    }
+
+    /// The nodes of the stacks with `compose_on`.
+    pub(super) fn projects(&self) -> BTreeMap<String, NodeName> {
+        let stacks = self.file.stacks.iter();
+        stacks
+            .filter_map(|(name, stack)| {
+                Some((name.value.clone(), stack.compose_on.as_ref()?.as_str().into()))
+            })
+            .collect()
     }
 }

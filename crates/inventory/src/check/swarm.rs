@@ -44,6 +44,7 @@ impl<'f> Checker<'f> {
             task_history: swarm.task_history,
             keep_images: swarm.keep_images,
             one_writer: swarm.one_writer,
+            projects: self.projects(),
             accepted: self.file.accept.iter().map(|id| id.trim().to_lowercase()).collect(),
             floating: self.floating(),
             firewall: self.firewall(),

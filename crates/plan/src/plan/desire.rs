@@ -13,6 +13,7 @@ use skep_inventory::sharing::{entries, mount_options, mounts, needs_nfs, require
 
 use super::bound::{self, PathState};
 use super::engine::{self, Part, UNIT};
+use super::projects::{self, Compose};
 use super::templates::{TemplateError, Texts};
 use super::{PhaseName, clones, first_login, placed, reboot, wait_for_shares};
 use crate::cluster::{Choices, ClusterView, Host};
@@ -53,6 +54,8 @@ pub(super) struct Traits {
     controllers: Vec<&'static str>,
     /// The iptables backends that this kernel supports.
     iptables: iptables::Desired,
+    /// The package with Compose, if it needs one.
+    compose: Option<&'static str>,
 }
 
 impl Traits {
@@ -82,6 +85,10 @@ impl Traits {
             modules: MODULES.iter().filter(|(_, option)| loadable(option)).map(|(name, _)| *name).collect(),
             controllers: reboot::possible(facts),
             iptables: iptables::Desired::of(&facts.kernel.options),
+            compose: match projects::compose(inventory, &node.name, host) {
+                Compose::Package(name) => Some(name),
+                Compose::Enough | Compose::Unavailable => None,
+            },
         }
     }
 }
@@ -214,6 +221,7 @@ fn want(
 fn packages(inventory: &Inventory, node: &Node, traits: &Traits) -> packages::Desired {
     let has_nfs = traits.nfs && needs_nfs(inventory);
     let needed = [
+        traits.compose,
         traits.apparmor.then_some(distribution::APPARMOR),
         mounts(inventory, &node.name).any(|(share, _)| share.is_smb()).then_some(distribution::SMB_CLIENT),
         has_nfs.then_some(distribution::NFS_CLIENT),

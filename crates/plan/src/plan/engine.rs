@@ -78,6 +78,11 @@ pub fn package_problem(
     part(inventory, host, choices, &Texts::new(&inventory.templates, node)).problem
 }
 
+/// Whether a host has the engine from Docker's own packages.
+pub(super) fn is_from_docker(host: &Host) -> bool {
+    InstalledEngine::on(host).origin == PackageOrigin::Docker
+}
+
 /// Where the packages of an installed engine come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum PackageOrigin {

@@ -168,7 +168,9 @@ fn fitting_link<'h>(
 
 /// The steps after nodes have left the swarm for good.
 pub fn after_removal(view: &ClusterView<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
-    let steps = leaving.iter().filter_map(|node| super::own_units::step(view, node, absent()));
+    let of_node =
+        |node| [absent(), super::projects::unit(&[])].map(|unit| super::own_units::step(view, node, unit));
+    let steps = leaving.iter().flat_map(of_node).flatten();
     Phase { name: PhaseName::Floating, steps: steps.collect() }
 }
 

@@ -1,4 +1,4 @@
-//! Plans the firewall and the floating addresses. Unlike other resources, they depend on more than their own host.
+//! Plans the units of the firewall, of floating addresses and of projects. Unlike other resources, they depend on more than their own host.
 
 use skep_agent::resource::own_unit::{self, OwnUnit};
 use skep_agent::resource::{Change, Key, Kind, Problem};
@@ -7,13 +7,14 @@ use skep_inventory::model::{Inventory, NodeName};
 use super::draft::Draft;
 use super::firewall::{self, Members};
 use super::templates::Texts;
-use super::{Action, PhaseName, Step, floating, host};
+use super::{Action, PhaseName, Step, floating, host, projects};
 use crate::cluster::{ClusterView, Finding};
 
 /// What each run reads. A node may have the units of keys that the inventory has lost.
 pub(super) fn keys(inventory: &Inventory) -> impl Iterator<Item = Key> {
     let is_used = inventory.firewall().is_some() || !inventory.floating().is_empty();
-    let units = [firewall::NAME, skep_agent::facts::floating::NAME].map(|name| Key::OwnUnit(name.to_owned()));
+    let units = [firewall::NAME, skep_agent::facts::floating::NAME, projects::NAME]
+        .map(|name| Key::OwnUnit(name.to_owned()));
     units.into_iter().chain(is_used.then(|| Key::File(floating::USERS_FILE.into())))
 }
 
@@ -30,6 +31,7 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
         let is_chosen = view.choices.includes(name);
         for (phase, wanted) in [
             (PhaseName::Firewall, firewall::wanted(view.inventory, node, host, &members)),
+            (PhaseName::Files, Ok(projects::unit(&view.inventory.projects_on(name)))),
             (PhaseName::Floating, floating::wanted(view.inventory, node, host, &texts)),
         ] {
             // keepalived starts with the engine, and these hosts get their swarm later.

@@ -14,7 +14,7 @@ use skep_inventory::serve::{GitAddress, ServePolicy};
 
 pub use action::{Content, Rights, ServeAction, look_command};
 pub use host_sums::ONLY_BY_UP;
-pub use host_sums::{files_key, host_sums};
+pub use host_sums::{files_key, host_sums, project_key};
 pub use places::{
     AGENT, GENERATED, HOST_KEYS, LOGIN_NOTE, NEW_FOLDER, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD,
     PAGE_PROXY_SECRET, PLACES, RUNTIME_FOLDER, SETTINGS_FOLDER, STATE_FOLDER, UNIT, unit_text, with_places,
@@ -199,7 +199,7 @@ fn login(
     has: &Installed,
     keys: Option<Keys<'_>>,
 ) -> Vec<ServeAction> {
-    let Some(rights) = Rights::of(input.inventory).filter(|_| input.inventory.node(node).is_some()) else {
+    let Some(rights) = Rights::on(input.inventory, node) else {
         let has_login = !has.authorized.is_empty() || has.has_login_note || has.agent.is_some();
         return Vec::from_iter(has_login.then_some(ServeAction::Revoke));
     };

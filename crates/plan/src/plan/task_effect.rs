@@ -181,6 +181,8 @@ impl BackupAction {
             Pin { service, volumes } => TaskEffect::Pins(service, volumes),
             Swap { volume, .. } | StartEmpty { volume, .. } => TaskEffect::BringsData(volume),
             AwaitServices { services } => TaskEffect::Awaits(services),
+            // Its containers are not tasks.
+            StopProject { .. } | StartProject { .. } => TaskEffect::None,
             // A freeze stops no task.
             Copy { .. } | Check | KeepSwarm | Repair { .. } | Install { .. } | Remove => TaskEffect::None,
             RestoreAwaited { .. } | Prepare { .. } | Fetch { .. } | FetchPart { .. } => TaskEffect::None,

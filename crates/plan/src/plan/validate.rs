@@ -5,7 +5,7 @@ use skep_inventory::model::{EngineSource, Inventory, NodeName};
 
 use crate::cluster::twins::Identity;
 use crate::cluster::{ClusterView, Finding, Host};
-use crate::plan::{clones, obstacles};
+use crate::plan::{clones, obstacles, projects};
 use crate::rules::{clocks, distribution};
 
 /// Why nothing may be changed; empty if everything may be changed.
@@ -19,6 +19,7 @@ pub(super) fn refusals(view: &ClusterView<'_>) -> Vec<Finding> {
     refusals.extend(clocks::refusals(view));
     for (node, host) in view.hosts {
         refusals.extend(unsupported(view, node, host));
+        refusals.extend(projects::refusal(view, node, host));
     }
     refusals
 }

@@ -162,6 +162,14 @@ pub(crate) fn client_apart(system: &System) -> bool {
     debian(system).is_some_and(|release| !packaging(release).is_old)
 }
 
+/// The distribution's package with Compose 2 or newer. None if it has only version 1.
+pub(crate) fn compose(system: &System) -> Option<&'static str> {
+    match debian(system) {
+        None => Some("docker-compose-v2"),
+        Some(release) => (!packaging(release).is_old).then_some("docker-compose"),
+    }
+}
+
 /// Whether the distribution's engine is older than 25.0.
 pub(crate) fn has_old_engine(system: &System) -> bool {
     debian(system).is_some_and(|release| packaging(release).is_old)

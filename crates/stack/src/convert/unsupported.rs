@@ -75,7 +75,7 @@ pub(super) const IGNORED: &[Row] = &[
     (
         &["privileged"],
         "containers get no extra rights",
-        "use `cap_add` for single rights, or run the service outside the swarm",
+        "use `cap_add` for single rights, or give the stack `compose_on`",
     ),
     (&["pull_policy"], "nodes pull an image only if they do not have it", ""),
     (&["pull_refresh_after"], "each deploy asks the registry", ""),

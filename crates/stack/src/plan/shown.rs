@@ -1,5 +1,6 @@
 //! The plan of a stack as users see it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,9 @@ use crate::removals::Removal;
 pub struct StackPlan {
     /// The stack.
     pub stack: String,
+    /// None unless Docker Compose runs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<Box<ProjectPlan>>,
     /// Networks to create.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<String>,
@@ -56,6 +60,21 @@ pub struct StackPlan {
     /// Errors that prevent the deployment.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<Finding>,
+}
+
+/// What only the plan of a Compose project has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProjectPlan {
+    /// Its node.
+    pub node: NodeName,
+    /// Whether the node gets its files, or loses them.
+    pub changes_files: bool,
+    /// The containers that stop, by service.
+    pub containers: BTreeMap<String, Vec<String>>,
+    /// The volumes and folders that start empty.
+    pub new_storage: BTreeSet<String>,
+    /// The other nodes that lose its containers.
+    pub leaves: Vec<NodeName>,
 }
 
 /// An image to give to nodes.
@@ -152,6 +171,7 @@ impl StackPlan {
         let rests =
             |service: &ServicePlan| matches!(service.fate, ServiceAction::Unchanged | ServiceAction::Left);
         self.networks.is_empty()
+            && self.project.as_ref().is_none_or(|project| !project.changes_files && project.leaves.is_empty())
             && self.files.is_empty()
             && self.labels.is_empty()
             && self.images.is_empty()

@@ -6,7 +6,7 @@ use std::mem::take;
 use skep_agent::resource::Change;
 use skep_event::part::Part;
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{Cause, Finding};
+use skep_plan::cluster::{Cause, DataRisk, Finding};
 use skep_plan::plan::{Action, Phase, PhaseName, Plan, Step};
 use skep_stack::plan::StackPlan;
 
@@ -183,7 +183,11 @@ fn take_open_findings(parts: &mut [Part]) -> Vec<(String, Finding)> {
         };
         let mut found = Vec::new();
         if hosts_change || stacks_change {
-            found.append(&mut plan.problems);
+            // No earlier part moves data, or stops a second writer.
+            let stays = |problem: &Finding| {
+                matches!(problem.cause, Cause::Data(DataRisk::StayBehind | DataRisk::TwoWriters))
+            };
+            found.extend(plan.problems.extract_if(.., |problem| !stays(problem)));
         }
         found.extend(plan.warnings.extract_if(.., |warning| match warning.cause {
             Cause::Other | Cause::WaitsForData => hosts_change && warning.service.is_some(),

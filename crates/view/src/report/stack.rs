@@ -35,10 +35,15 @@ pub(super) fn lines<'f>(
 ) -> Vec<String> {
     let mut lines = new_parts(plan, surface);
     let changed = plan.services.iter().filter(|service| service.fate != ServiceAction::Unchanged);
-    lines.extend(changed.flat_map(|service| service_lines(service, surface)));
+    lines.extend(changed.flat_map(|service| service_lines(plan, service, surface)));
+    lines.extend(project_lines(plan, surface));
     lines.extend(plan.removals.iter().map(|removal| removal_line(removal, surface)));
     for health in &plan.unsettled {
-        let verb = if health.condition == Condition::Stopped { "resume" } else { "await " };
+        let verb = match health.condition {
+            Condition::Stopped if plan.project.is_some() => "start ",
+            Condition::Stopped => "resume",
+            _ => "await ",
+        };
         let what = format!("service {}, {}", clean(&health.service), clean(&health.summary()));
         lines.push(item(Tone::Warn, verb, &what, surface));
     }
@@ -51,8 +56,11 @@ pub(super) fn lines<'f>(
         ));
     }
     if !lines.is_empty() {
-        let heading =
-            if plan.stack == ANY_STACK { "services".to_owned() } else { format!("stack {}", plan.stack) };
+        let heading = match &plan.project {
+            Some(project) => format!("stack {}, with Compose on {}", plan.stack, project.node),
+            None if plan.stack == ANY_STACK => "services".to_owned(),
+            None => format!("stack {}", plan.stack),
+        };
         lines.insert(0, surface.paint(Tone::Strong, &clean(&heading)));
     }
     lines
@@ -123,7 +131,41 @@ pub(super) fn problems(plan: &StackPlan, surface: &Surface) -> Vec<String> {
     findings(Level::Error, &plan.problems, surface)
 }
 
-fn service_lines(service: &ServicePlan, surface: &Surface) -> Vec<String> {
+/// What happens to a Compose project apart from its services.
+fn project_lines(plan: &StackPlan, surface: &Surface) -> Vec<String> {
+    let Some(project) = &plan.project else { return Vec::new() };
+    let leave =
+        |node| item(Tone::Bad, "remove", &format!("its containers on {node}; its data there stay"), surface);
+    let mut lines = Vec::from_iter(project.leaves.iter().map(leave));
+    if !project.new_storage.is_empty() && plan.problems.is_empty() {
+        lines.push(item(
+            Tone::Good,
+            "create",
+            &format!("{}, empty", list(&Vec::from_iter(&project.new_storage))),
+            surface,
+        ));
+    }
+    let starts_nothing = plan.unsettled.is_empty();
+    if project.changes_files
+        && starts_nothing
+        && plan.services.iter().all(|service| service.fate == ServiceAction::Unchanged)
+    {
+        lines.push(item(Tone::Accent, "place ", "its files; its containers keep running", surface));
+    }
+    lines
+}
+
+/// What happens to the containers of a service of a project. None if none stops.
+fn about_containers(plan: &StackPlan, service: &ServicePlan) -> Option<String> {
+    let names = clean(&list(plan.project.as_ref()?.containers.get(&service.name)?));
+    Some(match service.fate {
+        ServiceAction::Removed => format!(", with {names}"),
+        _ if service.changes.is_empty() => format!(", which restarts {names}"),
+        _ => format!(", which makes {names} again"),
+    })
+}
+
+fn service_lines(plan: &StackPlan, service: &ServicePlan, surface: &Surface) -> Vec<String> {
     let (tone, what, more) = match service.fate {
         ServiceAction::Unchanged => (Tone::Dim, "keep  ", ""),
         ServiceAction::Created => (Tone::Good, "create", ""),
@@ -133,6 +175,7 @@ fn service_lines(service: &ServicePlan, surface: &Surface) -> Vec<String> {
         ServiceAction::Removed => (Tone::Bad, "remove", ""),
         ServiceAction::Left => (Tone::Dim, "keep  ", ", which is not in the files; `--prune` removes it"),
     };
+    let more = about_containers(plan, service).unwrap_or_else(|| more.to_owned());
     let mut lines = vec![format!("  {}  service {}{more}", surface.paint(tone, what), clean(&service.name))];
     let keys = service.changes.iter().map(|change| measure_text_width(&clean(&change.key)));
     let width = keys.max().unwrap_or_default().min(40);
@@ -286,6 +329,7 @@ mod tests {
         let digest = |digit: &str| format!("nginx:1@sha256:{}", digit.repeat(64));
         let (before, after) = (digest("a"), digest("b"));
         let plan = StackPlan {
+            project: None,
             interruptions: Vec::new(),
             images: vec![skep_stack::plan::NewImage {
                 image: format!("nginx:1@sha256:{}", "4c".repeat(32)),

@@ -308,11 +308,12 @@ impl From<Condition> for Tone {
     }
 }
 
-/// The labels of a node, without those that repeat its name, its other labels and its devices.
+/// The labels of a node, without those that repeat its name, its other labels, its devices and its projects.
 fn labels(node: &NodeHealth) -> String {
     let own = node.labels.iter().filter(|(key, _)| {
         ![NODE_LABEL, own_labels::LABEL].contains(&key.as_str())
             && !key.starts_with(skep_inventory::hardware::LABEL)
+            && !key.starts_with(skep_stack::compose::LABEL)
     });
     own.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
 }

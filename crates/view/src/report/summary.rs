@@ -9,6 +9,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::{Finding, Obstacles};
 use skep_plan::plan::{CONTROLLER, PhaseName};
 
+use super::ending::is_well;
 use super::errors::{Level, fault_as, finding};
 use super::plan::changes;
 use super::seen::Nodes;
@@ -64,7 +65,7 @@ pub(super) fn of_stacks(summary: &Summary, stacks: &StackResults, surface: &Surf
         return None;
     }
     let time = duration(summary.ms);
-    if summary.exit_code != 0 {
+    if !is_well(summary) {
         let failed = count(stacks.failed.len(), "service");
         let line = format!("{}: {failed} failed, in {time}.", surface.paint(Tone::Bad, "Incomplete"));
         return (!stacks.failed.is_empty()).then_some(line);

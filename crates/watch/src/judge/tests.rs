@@ -216,6 +216,8 @@ fn a_stack_of_the_inventory_without_services_is_named() {
     let mut world = three();
     let (files, env_files, needs, was) = Default::default();
     world.inventory.stacks.push(skep_inventory::model::Stack {
+        compose_on: None,
+        folder: None,
         name: "web".to_owned(),
         files,
         env_files,

@@ -198,7 +198,11 @@ async fn run(script: Vec<Turn>, steps: usize, stop: &Stop) -> Ran {
         stop,
         downloads: &Downloads::new(Mode::Direct, None).unwrap(),
     };
-    let account = execute_steps(&plan, &[], None, means, None).await.accounts.remove(&"n1".into()).unwrap();
+    let account = execute_steps(&plan, &Default::default(), None, means, None)
+        .await
+        .accounts
+        .remove(&"n1".into())
+        .unwrap();
     assert!(host.0.lock().unwrap().is_empty(), "not asked: {:?}", host.0.lock().unwrap());
     drop(sessions);
     let events = events.lock().unwrap().clone();

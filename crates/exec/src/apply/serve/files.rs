@@ -109,8 +109,10 @@ impl<'a> FileSources<'a> {
             (PAGE_PASSWORD, secret(&serve.page_password, |password| password_hash(password, swarm)).await?),
             (PAGE_PROXY_SECRET, secret(&serve.page_proxy_secret, str::to_owned).await?),
         ];
+        let sends_agents =
+            inventory.nodes.iter().any(|node| Rights::on(inventory, &node.name) == Some(Rights::All));
         let agents = self.agents()?.iter().map(|(machine, agent)| {
-            (format!("skep-agent-{machine}"), if serve.policy.hosts { Sent(agent.clone()) } else { Absent })
+            (format!("skep-agent-{machine}"), if sends_agents { Sent(agent.clone()) } else { Absent })
         });
         Ok(files.into_iter().map(|(name, file)| (name.to_owned(), file)).chain(agents).collect())
     }

@@ -100,7 +100,7 @@ fn take(buffer: &mut Vec<u8>, at_end: bool) -> Option<Line> {
 }
 
 /// Colours go first: loggers put them between a name and its value, which would hide a secret from the mask.
-fn masked_line(text: &str, secrets: &[&str]) -> String {
+pub(in crate::apply) fn masked_line(text: &str, secrets: &[&str]) -> String {
     // Shorter values, such as `true`, are ordinary words.
     let mut known: Vec<_> =
         secrets.iter().flat_map(|secret| secret.lines()).map(str::trim).filter(|it| it.len() > 5).collect();

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use skep_agent::backup::folders::label_key;
-use skep_docker::Spec;
+use skep_docker::{Member, Spec};
 use skep_engine::{Engine, Error};
 use skep_plan::cluster::volume_labels::Place;
+use skep_stack::compose;
 use skep_stack::pins::Pin;
 
 use super::Manager;
@@ -23,6 +24,21 @@ impl Manager {
             }
         }
         Ok(())
+    }
+
+    /// Gives a member the label of a project, or takes it away.
+    pub async fn label_project(
+        &self,
+        member: &Member,
+        project: &str,
+        value: Option<String>,
+    ) -> Result<(), Error> {
+        let key = compose::label_key(project);
+        let (set, remove) = match value {
+            Some(value) => ([(key, value)].into(), [].into()),
+            None => ([].into(), [key].into()),
+        };
+        Engine::connect(self.api.apart()).await?.set_labels(member.id(), &set, &remove).await.map(drop)
     }
 
     async fn label_here(&self, node_id: &str, volumes: &[String]) -> Result<(), Error> {

@@ -64,6 +64,18 @@ pub enum BackupAction {
         /// The backup. None for the one that this node has just made.
         snapshot: Option<Chosen>,
     },
+    /// Stops the containers of a Compose project.
+    StopProject {
+        /// Its name.
+        project: String,
+    },
+    /// Starts them again, and waits until they run.
+    StartProject {
+        /// Its name.
+        project: String,
+        /// The keys of the services that had not finished.
+        services: Vec<String>,
+    },
     /// Waits until no container of the node uses these volumes.
     AwaitStop {
         /// Their names.
@@ -193,6 +205,10 @@ impl BackupAction {
                 format!("fetch {volume} as it was on {of} at {}", chosen.described())
             }
             Self::Fetch { volume, of, .. } => format!("fetch {volume} from that backup of {of}"),
+            Self::StopProject { project } => format!("stop the project {project}"),
+            Self::StartProject { project, .. } => {
+                format!("start the project {project}, and wait until it runs")
+            }
             Self::AwaitStop { volumes } => format!("wait until no container uses {}", list(volumes)),
             Self::Swap { volume, replaces: true, .. } => {
                 format!("replace {volume}, and keep its files in an old copy")

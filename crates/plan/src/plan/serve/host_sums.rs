@@ -33,6 +33,7 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         floating,
         firewall,
         hardware,
+        projects,
         accepted: _,
         address_pool: _,
         subnet_size: _,
@@ -96,7 +97,8 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         .chain(firewall.as_ref().map(|firewall| ("firewall", json!(firewall))))
         .chain(Some(&authorities.pem).filter(|pem| !pem.is_empty()).map(|pem| ("ca", json!(pem))))
         .map(|(name, value)| (name.to_owned(), value))
-        .chain(files);
+        .chain(files)
+        .chain(projects.iter().map(|(stack, node)| (project_key(stack), json!(node))));
     all.map(|(name, value)| (name, sha256(value.to_string().as_bytes())[..16].to_owned())).collect()
 }
 
@@ -122,6 +124,11 @@ fn messages(Notify { targets, heartbeat, quiet_hours, messages_per_day }: &Notif
 /// The name of the sum for an entry of `files`.
 pub fn files_key(placed: &Placed) -> String {
     format!("files.{}", placed.name)
+}
+
+/// The name of the sum for the node of a project.
+pub fn project_key(stack: &str) -> String {
+    format!("stacks.{stack}.compose_on")
 }
 
 fn share(share: &Share) -> Value {

@@ -6,6 +6,7 @@ use skep_agent::facts::floating;
 use skep_agent::resource::{Change, Description, TextChange, own_unit, packages};
 use skep_base::words::{count, list};
 use skep_inventory::model::NodeName;
+use skep_plan::plan::projects;
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::{Action, Origin, Plan, Step};
 
@@ -115,6 +116,7 @@ fn counted_packages(change: &packages::Change) -> Option<String> {
 fn new_unit(change: &own_unit::Change) -> Option<String> {
     let name = change.after.name.as_str();
     let purpose = match name {
+        projects::NAME => "start its Compose projects together with the engine",
         floating::NAME => "hold a floating address while its service answers",
         skep_plan::plan::firewall::NAME => "close the swarm's ports and NFS to other machines",
         _ => return None,

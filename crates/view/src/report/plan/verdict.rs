@@ -18,13 +18,14 @@ use crate::report::text::{clean, names};
 pub(super) fn verdict(parts: &[Part], nodes: &Nodes, surface: &Surface) -> String {
     let mut hosts: Vec<&Plan> = Vec::new();
     let mut stacks: Vec<&StackPlan> = Vec::new();
+    let mut intended = 0;
     let mut lines = Vec::new();
     for part in parts {
         match part {
             Part::Hosts(plan) => hosts.push(plan),
             Part::Stack(plan) if plan.problems.is_empty() => stacks.push(plan),
             Part::Stack(refused) => lines.push(stack::verdict(refused)),
-            Part::Intended(_) => {}
+            Part::Intended(intention) => intended += intention.steps,
         }
     }
     if hosts.iter().any(|plan| !plan.refusals.is_empty()) {
@@ -32,7 +33,7 @@ pub(super) fn verdict(parts: &[Part], nodes: &Nodes, surface: &Surface) -> Strin
     }
     let changing = Vec::from_iter(stacks.iter().copied().filter(|plan| !stack::is_idle(plan)));
     if hosts.iter().any(|plan| !plan.is_empty() || !plan.problems.is_empty()) {
-        lines.push(with_hosts(&hosts, &changing, nodes, surface));
+        lines.push(with_hosts(&hosts, intended, &changing, nodes, surface));
     } else if let [only] = changing[..] {
         lines.push(stack::verdict(only));
     } else if !changing.is_empty() {
@@ -51,13 +52,19 @@ fn unchanged(stacks: &[&StackPlan], surface: &Surface) -> Vec<String> {
     stacks.iter().map(|plan| stack::verdict(plan)).collect()
 }
 
-fn with_hosts(hosts: &[&Plan], stacks: &[&StackPlan], nodes: &Nodes, surface: &Surface) -> String {
+fn with_hosts(
+    hosts: &[&Plan],
+    intended: usize,
+    stacks: &[&StackPlan],
+    nodes: &Nodes,
+    surface: &Surface,
+) -> String {
     let steps = Vec::from_iter(hosts.iter().flat_map(|plan| plan.steps()).map(|(_, step)| step));
     let touched: BTreeSet<_> =
         steps.iter().map(|step| &step.node).filter(|node| node.0 != CONTROLLER).collect();
     let mut parts = Vec::new();
     if !steps.is_empty() {
-        parts.push(changes(steps.len(), touched.len()));
+        parts.push(changes(steps.len() + intended, touched.len()));
     }
     for (what, who) in disruptions(&steps) {
         let mut who = Vec::from_iter(who.into_iter().cloned());

@@ -1,0 +1,90 @@
+//! The Compose projects that skep has deployed on a host, and what their containers do now.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use skep_docker::{Container, ContainerFile};
+
+use super::Engine;
+use super::read::names_in;
+use crate::host::{Host, http, text};
+
+/// Each project has a folder here, which only root can open.
+pub const FOLDER: &str = "/var/lib/skep-projects";
+
+/// The file in that folder which says what should run. It has no secrets.
+pub const NOTE: &str = "note.json";
+
+/// The client looks for its plugins below these folders.
+const PLUGINS: [&str; 4] = ["/usr/local/lib", "/usr/local/libexec", "/usr/lib", "/usr/libexec"];
+
+/// What a host has of Compose.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Projects {
+    /// Whether root has `docker compose`.
+    pub has_compose: bool,
+    /// The text of each project's [`NOTE`].
+    pub notes: Vec<String>,
+    /// The containers of all projects. Empty without notes, or if the engine does not answer.
+    pub containers: Vec<ProjectContainer>,
+}
+
+/// A container of a project.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProjectContainer {
+    /// Its ID.
+    pub id: String,
+    /// Its project.
+    pub project: String,
+    /// The key of its service.
+    pub service: String,
+    /// Its state, as `docker ps` prints it.
+    pub status: String,
+    /// Whether the container whose network it uses has started again since, and so has another network.
+    pub is_cut_off: bool,
+}
+
+impl Projects {
+    pub(super) fn read(host: &Host, engine: &Engine) -> Self {
+        let has_plugin = |folder| host.path(format!("{folder}/docker/cli-plugins/docker-compose")).exists();
+        let mut found = Self { has_compose: PLUGINS.iter().any(has_plugin), ..Self::default() };
+        for name in names_in(host, FOLDER) {
+            found.notes.push(text(host, &format!("{FOLDER}/{name}/{NOTE}")));
+        }
+        if found.notes.is_empty() || !matches!(engine, Engine::Running(_)) {
+            return found;
+        }
+        let get = |path: &str| {
+            http::get(&host.path(http::SOCKET), path, Duration::from_secs(10)).unwrap_or_default()
+        };
+        for container in Container::all(&get("/containers/json?all=true")) {
+            let Some(mut own) = ProjectContainer::of(&container) else { continue };
+            if let Some(owner) = container.network_owner() {
+                let details = |id: &str| get(&format!("/containers/{id}/json"));
+                own.is_cut_off =
+                    ContainerFile(&details(&own.id)).has_started_before(ContainerFile(&details(owner)));
+            }
+            found.containers.push(own);
+        }
+        found
+    }
+
+    /// Whether the host has nothing of Compose.
+    pub fn is_empty(&self) -> bool {
+        !self.has_compose && self.notes.is_empty()
+    }
+}
+
+impl ProjectContainer {
+    /// None if the container is in no project.
+    pub fn of(container: &Container) -> Option<Self> {
+        let (project, service) = container.place_in_compose()?;
+        Some(Self {
+            id: container.id().to_owned(),
+            project: project.to_owned(),
+            service: service.to_owned(),
+            status: container.status().to_owned(),
+            is_cut_off: false,
+        })
+    }
+}

@@ -1,0 +1,114 @@
+# What the commands for one project begin with.
+set -eu
+umask 077
+project=@PROJECT@
+folder=@FOLDER@/$project
+home=/root
+limit=0
+
+# A variable of this login must not become one of the project.
+docker_compose() {
+    timeout "$limit" env -i PATH="$PATH" HOME="$home" PWD="$PWD" DOCKER_CONFIG=/root/.docker \
+        docker --host unix:///var/run/docker.sock compose --ansi never --project-name "$project" "$@"
+}
+
+# A worker has an overlay network only while a container is in it, and Compose 2.26 refuses a network that it does not see.
+# So an idle container is in each of them until this shell ends. If that fails, Compose names the network.
+hold_overlays() {
+    holder=localhost/skep-holder:$project
+    while read -r network; do
+        [ "$(docker network inspect -f '{{.Scope}}' -- "$network")" != local ] || continue
+        trap 'release_overlays >/dev/null 2>&1 || true' EXIT
+        docker image inspect "$holder" || ldd /bin/sleep | grep -o '/[^ ]*' | tar -ch /bin/sleep -T - | docker import - "$holder" || true
+        docker run --detach --rm --label "skep.holds=$project" --network="$network" "$holder" /bin/sleep 3600 || true
+    done <"$1"
+}
+
+release_overlays() {
+    docker ps -aq -f "label=skep.holds=$project" | xargs -r docker rm -f
+    docker image rm -f "$holder"
+}
+
+# The first argument is the file. Compose prints to a file, so it comes to its end if the connection is lost.
+compose() (
+    cd "$folder"
+    exec 9>lock
+    flock 9
+    [ "$2" != up ] || hold_overlays "$1.networks" >output 2>&1
+    docker_compose --file "$@" >output 2>&1 && exit
+    if [ $? = 124 ]; then echo "it has not started after $limit s"; else tail -n 1 output; fi >&2
+    exit 1
+)
+
+# Compose would notice the end of the connection only with its next line.
+while_connected() {
+    trap '' PIPE
+    docker compose --ansi never --project-name "$project" "$@" &
+    while kill -0 $! 2>/dev/null; do
+        echo 2>/dev/null || kill $!
+        sleep 2
+    done
+    wait $!
+}
+
+containers() {
+    docker ps -aq -f "label=com.docker.compose.project=$project" -f label=com.docker.compose.oneoff=False "$@"
+}
+
+remove_services() {
+    shift
+    for service; do
+        containers -f "label=com.docker.compose.service=$service" | xargs -r docker stop | xargs -r docker rm >/dev/null
+    done
+}
+
+# Without a file, Compose would also remove a network that it has made once, and that the project now calls external.
+remove_project() {
+    for file in compose.json next.json; do
+        [ -f "$folder/$file" ] || continue
+        compose $file down --remove-orphans
+        break
+    done
+    rm -rf "$folder"
+}
+
+make_folders() {
+    docker_compose version >/dev/null 2>&1 || { echo 'it is not installed; `skep up` installs it' >&2; exit 1; }
+    mkdir -p "$folder/new" "$folder/files"
+}
+
+# Any user in a container may read a file that is bound there. On the node, only root can open the folder above it.
+take_files() {
+    for file in "$folder"/new/*; do
+        [ -f "$file" ] || continue
+        chmod 555 "$file"
+        sync "$file"
+        [ -f "$folder/files/${file##*/}" ] || mv "$file" "$folder/files"
+    done
+    rm -r "$folder/new"
+}
+
+replace() {
+    cat >"$folder/$1.new"
+    sync "$folder/$1.new"
+    mv "$folder/$1.new" "$folder/$1"
+    sync "$folder"
+}
+
+# Makes the version that was sent last the current one. The argument is its note.
+keep_next() {
+    replace compose.json.networks <"$folder/next.json.networks"
+    replace compose.json <"$folder/next.json"
+    printf %s "$1" | replace note.json
+}
+
+# Removes the configs and secrets that neither the current file nor a container has.
+tidy_up() {
+    rm -f "$folder"/next.json*
+    ids=$(containers)
+    bound=$(echo "$ids" | xargs -r docker inspect -f '{{.Mounts}}')
+    for file in "$folder"/files/*; do
+        echo "$bound" | grep -qF "$file" - "$folder/compose.json" || rm -f "$file"
+    done
+}
+

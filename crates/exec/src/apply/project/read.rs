@@ -1,0 +1,151 @@
+//! Reads what a node has of a project.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_agent::facts::projects::{NOTE, ProjectContainer};
+use skep_agent::host::Fault;
+use skep_base::words::shell_word;
+use skep_docker::{COMPOSE_HASH, ConfigKind, Container, ContainerFile, Volume};
+use skep_engine::Error;
+use skep_gate::project::OnNode;
+use skep_inventory::model::Placed;
+use skep_stack::compose::{Document, Note, ProjectHealth};
+use skep_stack::convert::{Content, convert};
+use skep_stack::image_store::Stored;
+use skep_stack::load::Project;
+
+use super::{CURRENT, Compose, words};
+
+impl Compose<'_> {
+    /// Reads the engine and skep's files, and looks for these paths.
+    pub async fn read(&self, paths: &[String]) -> Result<OnNode, Fault> {
+        let script = format!(
+            "for file in {CURRENT} {NOTE}; do [ ! -e \"$folder/$file\" ] || cat \"$folder/$file\"; printf '\\0'; done
+             for path in {}; do [ ! -e \"$path\" ] || printf '%s\\0' \"$path\"; done",
+            words(paths)
+        );
+        let (printed, engine) = tokio::join!(self.run(&script), self.read_engine());
+        let mut on_node = engine.map_err(|error| self.fault(error))?;
+        let printed = String::from_utf8_lossy(&printed?).into_owned();
+        let [last, note, paths @ ..] = &Vec::from_iter(printed.split_terminator('\0'))[..] else {
+            return Err(Fault::new(self.session.node(), "its answer about a project is not complete"));
+        };
+        if !last.is_empty() {
+            let unreadable = Fault::new(
+                self.path(CURRENT),
+                format!("on {}, it is damaged or from a newer skep", self.session.node()),
+            );
+            on_node.last = Some(
+                Document::read(last.as_bytes())
+                    .ok_or(unreadable.help("upgrade skep, or remove that file"))?,
+            );
+        }
+        on_node.note = Note::read(note);
+        on_node.storage.extend(paths.iter().map(|path| (*path).to_owned()));
+        Ok(on_node)
+    }
+
+    /// None unless skep looks after the project on this node.
+    pub async fn note(&self) -> Result<Option<Note>, Fault> {
+        let printed = self.run(&format!("[ ! -e \"$folder/{NOTE}\" ] || cat \"$folder/{NOTE}\"")).await?;
+        Ok(Note::read(&String::from_utf8_lossy(&printed)))
+    }
+
+    /// How these services are now.
+    pub async fn judge(&self, note: &Note) -> Result<Vec<ProjectHealth>, Fault> {
+        let containers = self.api.all_containers().await.map_err(|error| self.fault(error))?;
+        Ok(note.judge(self.session.node(), &self.states(&containers).await))
+    }
+
+    async fn states(&self, containers: &[Container]) -> Vec<ProjectContainer> {
+        let details = async |id: &str| {
+            self.api.get("describe a container", &format!("/containers/{id}/json")).await.unwrap_or_default()
+        };
+        let mut states = Vec::new();
+        for container in containers {
+            let Some(mut own) = ProjectContainer::of(container).filter(|own| own.project == self.name) else {
+                continue;
+            };
+            if let Some(owner) = container.network_owner() {
+                own.is_cut_off = ContainerFile(&details(&own.id).await)
+                    .has_started_before(ContainerFile(&details(owner).await));
+            }
+            states.push(own);
+        }
+        states
+    }
+
+    async fn read_engine(&self) -> Result<OnNode, Error> {
+        let volumes = self.api.get("list the volumes", "/volumes").await?;
+        let containers = self.api.all_containers().await?;
+        Ok(OnNode {
+            states: self.states(&containers).await,
+            containers,
+            images: self.api.stored_images().await?.iter().map(Stored::from).collect(),
+            networks: self.api.objects("list the networks", "/networks").await?,
+            storage: Volume::all(&volumes).map(|volume| volume.name().to_owned()).collect(),
+            ..OnNode::default()
+        })
+    }
+
+    /// The files from which the user has started the project, as the node's Compose reads them. It adopts the containers
+    /// that Compose would keep. None if the files are gone. It has only the services that run and are `wanted`.
+    pub async fn original(&self, on_node: &OnNode, wanted: &Document, placed: &[Placed]) -> Option<Document> {
+        let mut services = on_node.of_project(self.name);
+        services.retain(|key, _| wanted.service(key).is_some());
+        let containers = Vec::from_iter(services.values().flatten().copied());
+        // The engine lists the newest container first.
+        let newest =
+            on_node.containers.iter().find(|one| containers.iter().any(|own| own.id() == one.id()))?;
+        let printed = String::from_utf8(self.run(&script_for_original(newest)?).await.ok()?).ok()?;
+        let (text, sums) = printed.split_once('\0')?;
+        let project =
+            Project::of_text(text, BTreeMap::from([("COMPOSE_PROFILES".to_owned(), "*".to_owned())]));
+        let mut document = Document::of(&project, placed);
+        document.retain_services(|key| services.contains_key(key));
+        let (stack, _) = convert(&project, self.name);
+        for (kind, objects) in [(ConfigKind::Config, &stack.configs), (ConfigKind::Secret, &stack.secrets)] {
+            for object in objects {
+                let content = match &object.content {
+                    Some(Content::File(path)) => {
+                        self.run(&format!("cat {} || true", shell_word(path.to_str()?))).await.ok()?
+                    }
+                    Some(Content::Text(text)) => text.clone().into_bytes(),
+                    // The files of a node must not choose what this computer reads or runs.
+                    Some(Content::Variable(_) | Content::Command(_) | Content::Driver) | None => continue,
+                };
+                document.set_content(kind, &object.name, &content);
+            }
+        }
+        let sums = BTreeSet::from_iter(sums.split_whitespace());
+        // Compose's sum of a guest has the ID of its host, which `config` leaves out.
+        let is_guest = |one: &Container| {
+            document.services().any(|service| service.has(one) && !service.lives_in().is_empty())
+        };
+        let is_kept = |one: &&Container| {
+            one.labels().get(COMPOSE_HASH).is_some_and(|sum| sums.contains(sum)) || is_guest(one)
+        };
+        let kept = Vec::from_iter(containers.into_iter().filter(is_kept));
+        document.label_versions();
+        document.adopt(&kept);
+        project.is_usable().then_some(document)
+    }
+}
+
+/// Prints the merged files, and then the sums of their services. With `env_file`, only those of the merged text are right.
+fn script_for_original(container: &Container) -> Option<String> {
+    let label = |key: &str| container.labels().get(&format!("com.docker.compose.project.{key}"));
+    let each = |option: &str, list: Option<&str>| {
+        let values = list.unwrap_or_default().split_terminator(',');
+        String::from_iter(values.map(|value| format!(" {option} {}", shell_word(value))))
+    };
+    let files = each("--file", label("config_files")) + &each("--env-file", label("environment_file"));
+    Some(format!(
+        "cd {}; limit=60; home=$(getent passwd \"$(stat -c %u .)\" | cut -d: -f6)
+         merged() {{ docker_compose --project-directory . {files} $profiles config \"$@\"; }}
+         set -f; profiles='--profile *'; merged --quiet || profiles=
+         merged --format json; printf '\\0'; merged --hash '*'
+         merged | docker_compose --file - $profiles config --hash '*' || true",
+        shell_word(label("working_dir")?)
+    ))
+}

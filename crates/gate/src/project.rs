@@ -1,0 +1,256 @@
+//! The plan of a Compose project at the gate.
+
+mod deployment;
+mod images;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_agent::facts::projects::ProjectContainer;
+use skep_docker::{Container, Network, SwarmSnapshot};
+use skep_inventory::model::{Inventory, NodeName, Stack};
+use skep_plan::plan::layout::Layout;
+use skep_stack::compose::{Document, Note, ProjectService};
+use skep_stack::image_store::Stored;
+use skep_stack::pins::Pin;
+use skep_stack::plan::{ProjectPlan, ServiceAction, ServicePlan, StackPlan};
+use skep_volumes::Catalog;
+
+pub use self::deployment::{Deployment, Orphans, Rollout, SET_ASIDE};
+pub use self::images::{NewerImages, choose_images, images_to_look_up};
+use crate::safeguards::project_files::OF_PROJECTS;
+use crate::{Decision, Forecast, GateInput, Subject, Verdict};
+
+/// What a node has, as far as it concerns one project.
+#[derive(Default)]
+pub struct OnNode {
+    /// The files of the last deployment that worked. Before the first one, those from which the user has started it.
+    pub last: Option<Document>,
+    /// None unless skep looks after the project there.
+    pub note: Option<Note>,
+    /// All its containers.
+    pub containers: Vec<Container>,
+    /// What those of the project do.
+    pub states: Vec<ProjectContainer>,
+    /// All its images.
+    pub images: Vec<Stored>,
+    /// All its networks.
+    pub networks: Vec<Network>,
+    /// The names of all its volumes, and the paths of the project that exist.
+    pub storage: BTreeSet<String>,
+}
+
+/// What the safeguards judge the plan of a project by.
+pub struct ProjectInput<'a> {
+    /// Its node.
+    pub on_node: &'a OnNode,
+    /// Empty before the swarm exists.
+    pub swarm: &'a SwarmSnapshot,
+    /// What the inventory says.
+    pub layout: Layout,
+    /// The stacks of the inventory.
+    pub stacks: &'a [Stack],
+    /// Its containers on the nodes that it leaves.
+    pub elsewhere: Vec<Container>,
+    /// What all nodes have of the [`ProjectChange::unsure_data`].
+    pub catalog: Catalog,
+    /// The bound paths of which this computer has a version, each with its path here.
+    pub local: BTreeMap<String, String>,
+}
+
+/// A change of a project.
+#[derive(Debug, Clone)]
+pub struct ProjectChange {
+    /// What the user sees.
+    pub shown: StackPlan,
+    /// Its node.
+    pub node: NodeName,
+    /// What is done there.
+    pub work: Work,
+}
+
+/// What is done to a project.
+#[derive(Debug, Clone)]
+pub enum Work {
+    /// It becomes as the files say.
+    Deploy(Box<Rollout>),
+    /// The services with these keys stop and start.
+    Restart(Box<Document>, Vec<String>),
+    /// Its containers, networks and files go. Its data stay.
+    Remove,
+}
+
+impl<'a> ProjectInput<'a> {
+    /// The input before any other node was asked.
+    pub fn new(on_node: &'a OnNode, swarm: &'a SwarmSnapshot, inventory: &'a Inventory) -> Self {
+        Self {
+            on_node,
+            swarm,
+            layout: Layout::of(inventory),
+            stacks: &inventory.stacks,
+            elsewhere: Vec::new(),
+            catalog: Catalog::default(),
+            local: BTreeMap::new(),
+        }
+    }
+}
+
+impl OnNode {
+    /// The containers of a project, by the keys of their services.
+    pub fn of_project(&self, project: &str) -> BTreeMap<&str, Vec<&Container>> {
+        let mut all = BTreeMap::<_, Vec<_>>::new();
+        for container in &self.containers {
+            if let Some((own, key)) = container.place_in_compose()
+                && own == project
+            {
+                all.entry(key).or_default().push(container);
+            }
+        }
+        all
+    }
+
+    pub(crate) fn of_service(&self, service: ProjectService<'_>) -> Vec<&Container> {
+        self.containers.iter().filter(|container| service.has(container)).collect()
+    }
+
+    /// The single container whose place a service is about to take. A killed run may have set it aside.
+    pub(crate) fn replaced_by(&self, service: ProjectService<'_>) -> Option<&Container> {
+        let name = service.replaces()?.name;
+        let is_it = |one: &&Container| {
+            one.name() == name || (self.last.is_none() && one.name().strip_suffix(SET_ASIDE) == Some(name))
+        };
+        self.containers.iter().filter(|one| one.place_in_compose().is_none()).find(is_it)
+    }
+}
+
+impl ProjectChange {
+    /// The plan that restarts these services, and those that have to follow them.
+    pub fn restart(node: &NodeName, on_node: &OnNode, deployed: &Document, mut keys: Vec<String>) -> Self {
+        while let Some(follower) = next_follower(deployed, &keys) {
+            keys.push(follower.key.to_owned());
+        }
+        let mut change =
+            Self::new(deployed.name(), node, Work::Restart(deployed.clone().into(), keys.clone()));
+        for service in keys.iter().filter_map(|key| deployed.service(key)) {
+            change.add(service.key, ServiceAction::Updated, &on_node.of_service(service));
+        }
+        change
+    }
+
+    /// The plan that removes a project.
+    pub fn remove(project: &str, node: &NodeName, on_node: &OnNode) -> Self {
+        let mut change = Self::new(project, node, Work::Remove);
+        let mut services = on_node.of_project(project);
+        for service in on_node.last.iter().flat_map(Document::services) {
+            services.entry(service.key).or_default();
+        }
+        for (key, containers) in services {
+            change.add(key, ServiceAction::Removed, &containers);
+        }
+        change
+    }
+
+    /// The volumes and folders of starting services whose real data may be somewhere else.
+    pub fn unsure_data(&self, on_node: &OnNode, layout: &Layout) -> Vec<String> {
+        let is_new = on_node.of_project(&self.shown.stack).is_empty();
+        let starting = self.starting().into_iter().filter(|service| on_node.replaced_by(*service).is_none());
+        let data =
+            starting.flat_map(ProjectService::storage).filter(|one| one.is_writable).map(|one| one.name);
+        let unsure =
+            data.filter(|name| layout.stays_behind(name) && (is_new || !on_node.storage.contains(name)));
+        Vec::from_iter(BTreeSet::from_iter(unsure))
+    }
+
+    /// Lets the safeguards judge it.
+    pub fn decide(&self, input: &ProjectInput<'_>) -> Decision<Self> {
+        let mut verdict = Verdict::default();
+        for judge in OF_PROJECTS {
+            judge(self, input, &mut verdict);
+        }
+        Decision::of(self, verdict, &GateInput::new(input.swarm, input.layout.clone(), &BTreeMap::new()))
+    }
+
+    /// None unless it is a deployment.
+    pub fn rollout(&self) -> Option<&Rollout> {
+        if let Work::Deploy(rollout) = &self.work { Some(rollout) } else { None }
+    }
+
+    /// The services that a deployment starts.
+    pub(crate) fn starting(&self) -> Vec<ProjectService<'_>> {
+        let Some(rollout) = self.rollout() else { return Vec::new() };
+        rollout.started.iter().filter_map(|key| rollout.wanted.service(key)).collect()
+    }
+
+    /// Whether the plan stops a container.
+    pub(crate) fn stops(&self, container: &Container) -> bool {
+        let mut names = self.shown.project.iter().flat_map(|project| project.containers.values()).flatten();
+        names.any(|name| name == container.name())
+    }
+
+    fn new(project: &str, node: &NodeName, work: Work) -> Self {
+        let own = ProjectPlan {
+            node: node.clone(),
+            changes_files: false,
+            containers: BTreeMap::new(),
+            leaves: Vec::new(),
+            new_storage: BTreeSet::new(),
+        };
+        Self {
+            shown: StackPlan { project: Some(own.into()), ..StackPlan::of(project) },
+            node: node.clone(),
+            work,
+        }
+    }
+
+    /// Adds the line of a service, with its containers that stop.
+    fn add(&mut self, key: &str, fate: ServiceAction, stopping: &[&Container]) -> &mut ServicePlan {
+        let name = format!("{}_{key}", self.shown.stack);
+        if let Some(project) = &mut self.shown.project
+            && !stopping.is_empty()
+        {
+            let names = BTreeSet::from_iter(stopping.iter().map(|container| container.name().to_owned()));
+            project.containers.insert(name.clone(), Vec::from_iter(names));
+        }
+        let place = self.shown.services.len();
+        self.shown.services.push(ServicePlan {
+            name,
+            fate,
+            restarts: fate == ServiceAction::Updated,
+            changes: Vec::new(),
+        });
+        &mut self.shown.services[place]
+    }
+}
+
+/// A further service that has to restart together with one of these.
+fn next_follower<'d>(document: &'d Document, keys: &[String]) -> Option<ProjectService<'d>> {
+    let is_among = |key: &str| keys.iter().any(|own| own == key);
+    document
+        .services()
+        .find(|service| !is_among(service.key) && service.restarts_with().into_iter().any(is_among))
+}
+
+impl Subject for ProjectChange {
+    /// It stops no task of the swarm.
+    fn forecast(&self, _: &GateInput<'_>, _: &[Pin]) -> Forecast {
+        Forecast::default()
+    }
+
+    fn own_pins(&self) -> Vec<Pin> {
+        Vec::new()
+    }
+
+    fn record(&mut self, verdict: &Verdict) {
+        self.shown.warnings.extend_from_slice(&verdict.warnings);
+        self.shown.problems.extend_from_slice(&verdict.refusals);
+    }
+
+    fn own_services(&self) -> Vec<&str> {
+        Vec::new()
+    }
+
+    fn has_refusals(&self) -> bool {
+        !self.shown.problems.is_empty()
+    }
+}

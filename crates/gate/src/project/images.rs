@@ -1,0 +1,111 @@
+//! Chooses the exact image of each service of a project. The last files name theirs too, so going back needs no tag.
+
+use std::collections::BTreeSet;
+
+use skep_base::fetch::engine_help;
+use skep_docker::SwarmSnapshot;
+use skep_plan::cluster::{Cause, Finding};
+use skep_stack::compose::{Document, ProjectService};
+use skep_stack::image::Image;
+use skep_stack::image_needs::{Need, Needs};
+use skep_stack::plan::{ImageSource, Images, Resolved};
+use skep_stack::pushed;
+
+use super::{OnNode, ProjectChange};
+
+/// Whether a service gets another image although its file names the same tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NewerImages {
+    /// As `docker compose up --pull always`.
+    Take,
+    /// As `docker compose up`.
+    Leave,
+}
+
+/// The names about which a registry has to be asked.
+pub fn images_to_look_up<'d>(
+    wanted: &'d Document,
+    on_node: &OnNode,
+    newer: NewerImages,
+) -> BTreeSet<&'d str> {
+    let is_known = |service: ProjectService<'_>| {
+        last_image(service, on_node).is_some() || on_node.images.iter().any(|image| image.is(service.image()))
+    };
+    wanted
+        .services()
+        .filter(|service| newer == NewerImages::Take || !is_known(*service))
+        .map(ProjectService::image)
+        .collect()
+}
+
+/// Gives each service its image. Returns a warning for each answer that is missing.
+pub fn choose_images(
+    wanted: &mut Document,
+    on_node: &OnNode,
+    answers: &Images,
+    newer: NewerImages,
+) -> Vec<Finding> {
+    let mut warnings = Vec::new();
+    for service in wanted.clone().services() {
+        let last = last_image(service, on_node);
+        let present = last.unwrap_or(service.image());
+        let image = match answers.get(service.image()) {
+            Some(Ok(found)) if last.is_none() || newer == NewerImages::Take => {
+                newest(service, present, found, on_node)
+            }
+            Some(Err(why)) => {
+                let statement = format!("cannot look up the image `{}`: {why}", service.image());
+                warnings.push(
+                    Finding::of_service(&service.name(), statement, engine_help(why))
+                        .caused_by(Cause::Registry),
+                );
+                present.to_owned()
+            }
+            _ => present.to_owned(),
+        };
+        wanted.set_image(service.key, &image);
+    }
+    warnings
+}
+
+/// None unless the last files had the same name.
+fn last_image<'n>(service: ProjectService<'_>, on_node: &'n OnNode) -> Option<&'n str> {
+    let last = on_node.last.as_ref()?.service(service.key)?;
+    (last.written_image() == service.image()).then(|| last.image())
+}
+
+/// The same image keeps its `present` name.
+fn newest(service: ProjectService<'_>, present: &str, found: &Resolved, on_node: &OnNode) -> String {
+    let image = Image::read(service.image());
+    let real = if image.digest.is_some() { image.familiar() } else { image.pinned(&found.digest) };
+    let local = image.local(&found.digest).familiar();
+    if on_node.images.iter().any(|stored| stored.is(present) && (stored.is(&real) || stored.is(&local))) {
+        return present.to_owned();
+    }
+    if found.source == ImageSource::Local { local } else { real }
+}
+
+impl ProjectChange {
+    /// The images that the node must have before a container stops.
+    pub fn needs(&self, answers: &Images, swarm: &SwarmSnapshot) -> Needs {
+        let Some(rollout) = self.rollout() else { return Needs::new() };
+        let node = BTreeSet::from([self.node.clone()]);
+        let need = |service: ProjectService<'_>| {
+            let image = Image::read(service.image());
+            let exact = image.exact_digest();
+            let is_far = matches!(answers.get(service.written_image()), Some(Ok(found)) if found.source != ImageSource::Registry);
+            let need = Need {
+                only_from_skep: exact.is_some() && (image.digest.is_none() || is_far),
+                is_pushed: pushed::find(swarm, service.written_image())
+                    .is_some_and(|(_, one)| Some(one.digest) == exact),
+                digest: exact.or(image.tag).unwrap_or_else(|| "latest".to_owned()),
+                allowed: node.clone(),
+                replacing: node.clone(),
+                candidates: node.clone(),
+                starts: true,
+            };
+            (service.image().to_owned(), need)
+        };
+        rollout.made.iter().filter_map(|key| rollout.wanted.service(key)).map(need).collect()
+    }
+}

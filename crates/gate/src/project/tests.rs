@@ -1,0 +1,151 @@
+use serde_json::{Value, json};
+use skep_stack::load::Project;
+use skep_stack::plan::{ImageSource, Images, Resolved};
+
+use super::*;
+
+const FILE: &str = "name: home
+services:
+  vpn: {image: 'box:1', restart: always, volumes: ['/srv/vpn:/data']}
+  web: {image: 'box:1', restart: always, network_mode: 'service:vpn'}
+  db: {image: 'db:1', restart: always, user: one}
+";
+
+fn document(text: &str) -> Document {
+    let mut document = Document::of(&Project::of_text(text, BTreeMap::new()), &[]);
+    document.label_versions();
+    document
+}
+
+fn container(service: ProjectService<'_>) -> Value {
+    let mounts =
+        service.storage().map(|one| json!({"Type": "bind", "Source": one.source, "Destination": one.target}));
+    json!({
+        "Id": service.key,
+        "Names": [format!("/home-{}-1", service.key)],
+        "State": "running",
+        "Status": "Up 2 hours",
+        "Mounts": Value::from_iter(mounts),
+        "HostConfig": {"NetworkMode": service.lives_in().first().map(|host| format!("container:{host}"))},
+        "Labels": {
+            "com.docker.compose.config-hash": "any",
+            "com.docker.compose.project": "home",
+            "com.docker.compose.service": service.key,
+            "skep.version": service.sum(),
+        },
+    })
+}
+
+/// A node with the files of [`FILE`], whose containers were made from this text.
+fn running(text: &str) -> OnNode {
+    let containers =
+        Vec::from_iter(document(text).services().map(|service| Container::from(&container(service))));
+    OnNode {
+        states: containers.iter().filter_map(ProjectContainer::of).collect(),
+        containers,
+        note: Some(Note::of(&document(FILE))),
+        last: Some(document(FILE)),
+        storage: ["/srv/vpn".to_owned()].into(),
+        ..OnNode::default()
+    }
+}
+
+fn plan(text: &str, on_node: &OnNode) -> ProjectChange {
+    let swarm = &SwarmSnapshot::default();
+    let node = &"n1".into();
+    let deployment = Deployment {
+        wanted: document(text),
+        node,
+        on_node,
+        swarm,
+        also_on: Vec::new(),
+        orphans: Orphans::Go,
+        newer: NewerImages::Leave,
+    };
+    let world = skep_world::World::new("home");
+    let input = ProjectInput::new(on_node, swarm, &world.inventory);
+    deployment.plan().decide(&input).plan().clone()
+}
+
+fn made(text: &str, on_node: &OnNode) -> Vec<String> {
+    plan(text, on_node).rollout().unwrap().made.clone()
+}
+
+#[test]
+fn only_changed_services_and_their_guests_are_made_again() {
+    assert_eq!(made(FILE, &running(FILE)), [""; 0]);
+    let follows = FILE.replace(
+        "network_mode:",
+        "depends_on: {db: {condition: service_started, restart: true}}, network_mode:",
+    );
+    assert_eq!(made(&follows.replace("one", "two"), &running(FILE)), ["db", "web"]);
+    assert_eq!(made(&FILE.replace("one", "two"), &running(FILE)), ["db"]);
+    assert_eq!(made(&FILE.replace("volumes:", "privileged: true, volumes:"), &running(FILE)), ["vpn", "web"]);
+}
+
+#[test]
+fn after_a_kill_the_containers_say_what_is_left() {
+    let next = &FILE.replace("one", "two");
+    assert_eq!(made(next, &running(next)), [""; 0]);
+    assert_eq!(plan(next, &running(next)).rollout().unwrap().changed, ["db"]);
+    assert_eq!(made(FILE, &running(next)), ["db"]);
+
+    let mut on_node = running(FILE);
+    let mut new_host = container(document(FILE).service("vpn").unwrap());
+    new_host["Id"] = "newer".into();
+    on_node.containers.retain(|one| one.id() != "vpn");
+    on_node.containers.push(Container::from(&new_host));
+    assert_eq!(made(FILE, &on_node), ["web"]);
+}
+
+#[test]
+fn only_its_own_containers_are_removed() {
+    let more = format!("{FILE}  old: {{image: box}}\n  debug: {{image: box}}");
+    let mut on_node = running(&more);
+    let mut foreign = container(document(&more).service("debug").unwrap());
+    foreign["Labels"]["skep.version"] = Value::Null;
+    on_node.containers.retain(|one| one.id() != "debug");
+    on_node.containers.push(Container::from(&foreign));
+    assert_eq!(plan(FILE, &on_node).rollout().unwrap().removed, ["old"]);
+}
+
+#[test]
+fn what_would_lose_files_or_have_no_effect_is_refused() {
+    for (text, refusal) in [
+        (FILE.replace("/srv/vpn", "/srv/typo"), "its files are in /srv/vpn"),
+        (FILE.replace("user: one", "volumes: ['/srv/db.conf:/conf:ro']"), "which n1 lacks"),
+        (FILE.replace("user: one", "container_name: home-vpn-1"), "another container with the name"),
+        (format!("{FILE}networks: {{default: {{internal: true}}}}"), "cannot change the settings"),
+        (format!("{FILE}networks: {{default: {{external: true, name: lan}}}}"), "lan does not exist"),
+    ] {
+        let problems = plan(&text, &running(FILE)).shown.problems;
+        assert!(problems.len() == 1 && problems[0].message.contains(refusal), "{refusal}: {problems:?}");
+    }
+}
+
+#[test]
+fn a_tag_gets_a_newer_image_only_on_request_and_the_same_image_keeps_its_name() {
+    let [old, new] = ["a", "b"].map(|digit| format!("sha256:{}", digit.repeat(64)));
+    let stored = Stored { id: "1".to_owned(), names: vec!["db:1".to_owned(), format!("db@{old}")], bytes: 0 };
+    let on_node = OnNode { images: vec![stored], ..running(FILE) };
+    let image = |digest: &str, newer| {
+        let found =
+            Resolved { digest: digest.to_owned(), platforms: Vec::new(), source: ImageSource::Registry };
+        let mut wanted = document(FILE);
+        choose_images(&mut wanted, &on_node, &Images::from([("db:1".to_owned(), Ok(found))]), newer);
+        wanted.service("db").unwrap().image().to_owned()
+    };
+    assert!(images_to_look_up(&document(FILE), &on_node, NewerImages::Leave).is_empty());
+    assert_eq!(image(&new, NewerImages::Leave), "db:1");
+    assert_eq!(image(&old, NewerImages::Take), "db:1");
+    assert_eq!(image(&new, NewerImages::Take), format!("db:1@{new}"));
+}
+
+#[test]
+fn a_renamed_project_is_warned_of_its_empty_volume() {
+    let on_node = OnNode { storage: ["old_rows".to_owned()].into(), ..OnNode::default() };
+    let text = FILE.replace("user: one", "volumes: ['rows:/rows']") + "volumes: {rows: {}}";
+    let shown = plan(&text, &on_node).shown;
+    assert!(shown.warnings[0].help().contains("`was: old`"), "{shown:?}");
+    assert_eq!(Vec::from_iter(shown.project.unwrap().new_storage), ["/srv/vpn", "home_rows"]);
+}

@@ -1,0 +1,310 @@
+//! Safeguards of a Compose project: it starts with its data and its networks, once, and harms no neighbour.
+
+use std::path::Path;
+
+use skep_agent::backup::folders::is_folder;
+use skep_base::words::{list, typed_word};
+use skep_docker::{Container, is_anonymous, of_stack};
+use skep_plan::cluster::{Cause, DataRisk, Finding};
+use skep_stack::compose::{self, Note, ProjectService, Storage};
+use skep_stack::pins;
+use skep_stack::plan::advice;
+
+use crate::Verdict;
+use crate::project::{ProjectChange, ProjectInput, Work};
+
+pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 11] = [
+    runs_once,
+    has_its_data,
+    keeps_anonymous_volumes,
+    keeps_data_if_renamed,
+    awaits_restore,
+    keeps_its_files,
+    has_bound_files,
+    has_external_parts,
+    redefines_nothing,
+    takes_no_name,
+    warns_neighbours,
+];
+
+fn runs_once(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some(project) = change.rollout().and(change.shown.project.as_ref()) else { return };
+    let stack = &change.shown.stack;
+    if of_stack(&input.swarm.services, stack).next().is_some() {
+        let help = format!("`skep stack rm {stack}` removes its services, and keeps their volumes");
+        verdict.refusals.push(advice(format!("{stack} still runs in the swarm"), help));
+    }
+    for member in compose::members(stack, input.swarm) {
+        let old = member.name();
+        if old == change.node.0 || project.leaves.iter().any(|node| node.0 == old) {
+            continue;
+        }
+        if member.is_down() {
+            let message = format!("{old} is down, and starts its own containers if it comes back");
+            verdict.warnings.push(
+                Finding::of_subject(stack, message, "run `skep up` then, which removes them")
+                    .risking(DataRisk::TwoWriters),
+            );
+        } else {
+            let message = format!("{stack} may still run on {old}, which skep cannot read");
+            verdict.refusals.push(advice(message, "see `skep status`"));
+        }
+    }
+}
+
+fn has_its_data(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    for name in change.unsure_data(input.on_node, &input.layout) {
+        verdict.refusals.extend(input.catalog.missed_by_project(&change.shown.stack, &change.node, &name));
+    }
+}
+
+/// Only a container that is made again in its place gets the anonymous volumes of the old one.
+fn keeps_anonymous_volumes(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let stack = &change.shown.stack;
+    let own = input.on_node.of_project(stack);
+    if change.rollout().is_some()
+        && own.is_empty()
+        && let Some(paths) = anonymous_paths(input.elsewhere.iter())
+    {
+        let help = format!(
+            "give them named volumes first; if their files do not matter, run `skep stack rm {stack}`"
+        );
+        let message =
+            format!("{stack} would start on {} without its anonymous volumes: {paths}", change.node);
+        verdict.refusals.push(advice(message, help).risking(DataRisk::StayBehind));
+    }
+    if matches!(change.work, Work::Remove)
+        && let Some(paths) = anonymous_paths(own.into_values().flatten())
+    {
+        let message = format!("if {stack} is deployed again, its anonymous volumes are empty: {paths}");
+        verdict.warnings.push(
+            advice(message, "if their files matter, give them named volumes first")
+                .risking(DataRisk::StayBehind),
+        );
+    }
+}
+
+/// `/data in home-db-1`. None if these containers have no anonymous volume.
+fn anonymous_paths<'c>(containers: impl Iterator<Item = &'c Container>) -> Option<String> {
+    let mut paths = Vec::new();
+    for container in containers {
+        let anonymous = container.mounts().filter(|mount| mount.volume().is_some_and(is_anonymous));
+        paths.extend(
+            anonymous.filter_map(|mount| Some(format!("{} in {}", mount.destination()?, container.name()))),
+        );
+    }
+    (!paths.is_empty()).then(|| list(&paths))
+}
+
+/// The names of a project's volumes begin with its own.
+fn keeps_data_if_renamed(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let stack = &change.shown.stack;
+    let was = input.stacks.iter().find(|named| named.name == *stack).and_then(|named| named.was.as_ref());
+    if let Some(was) = was
+        && was != stack
+        && change.rollout().is_some()
+    {
+        if !input.on_node.of_project(was).is_empty() || of_stack(&input.swarm.services, was).next().is_some()
+        {
+            let help = format!("`skep stack rm {was}` removes it, and keeps its data");
+            verdict
+                .refusals
+                .push(advice(format!("{stack} still exists as {was}"), help).risking(DataRisk::TwoWriters));
+        }
+        return;
+    }
+    for new in change.shown.project.iter().flat_map(|project| &project.new_storage) {
+        let Some(key) = new.strip_prefix(stack.as_str()) else { continue };
+        let mut owners = input.on_node.storage.iter().filter_map(|old| old.strip_suffix(key));
+        let is_left = |owner: &&str| {
+            input.stacks.iter().all(|named| named.was.as_ref().unwrap_or(&named.name) != owner)
+        };
+        if key.starts_with('_')
+            && let Some(old) = owners.find(is_left)
+        {
+            let message = format!(
+                "{new} starts empty, and {} has {old}{key}, which no stack of the inventory has",
+                change.node
+            );
+            let help = format!("if you have renamed that stack, write `was: {old}` under `stacks.{stack}`");
+            verdict.warnings.push(advice(message, help).risking(DataRisk::Replaced));
+        }
+    }
+}
+
+fn awaits_restore(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let note = match &change.work {
+        Work::Deploy(rollout) if !rollout.started.is_empty() => Some(Note::of(&rollout.wanted)),
+        Work::Restart(..) => input.on_node.note.clone(),
+        Work::Deploy(_) | Work::Remove => None,
+    };
+    let Some(member) = input.swarm.members.iter().find(|member| member.name() == change.node.0) else {
+        return;
+    };
+    for name in note.iter().flat_map(|note| &note.storage) {
+        if let Some(command) = pins::place(member, name).and_then(|place| place.unfinished(name)) {
+            verdict
+                .refusals
+                .push(advice(format!("the work on {name} is not finished"), format!("run `{command}`")));
+        }
+    }
+}
+
+/// A wrong `folder`, a variable that is not set, or a renamed volume would give a service an empty place.
+fn keeps_its_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    for service in change.starting() {
+        let own = input.on_node.of_service(service).pop();
+        let Some(container) = own.or(input.on_node.replaced_by(service)) else { continue };
+        for new in service.storage().filter(|new| new.is_writable && input.layout.stays_behind(&new.name)) {
+            let Some(old) = other_files(container, &new) else { continue };
+            let statement = format!("it gets {} at {}, and its files are in {old}", new.name, new.target);
+            if input.on_node.storage.contains(&new.name) {
+                let finding =
+                    Finding::of_service(&service.name(), statement, "the old files stay on the node");
+                verdict.warnings.push(finding.risking(DataRisk::Replaced));
+            } else {
+                let verb = if is_folder(&new.name) { "mkdir -p" } else { "docker volume create" };
+                let help = format!(
+                    "correct the files; or run `{verb} {}` on {}, and copy what it needs",
+                    typed_word(&new.name),
+                    change.node
+                );
+                verdict.refusals.push(Finding::of_service(&service.name(), statement, help));
+            }
+        }
+    }
+}
+
+/// What a container writes to at the same target. None if that is the same.
+fn other_files<'c>(container: &'c Container, new: &Storage) -> Option<&'c str> {
+    let is_there = |path: &str| Path::new(path) == Path::new(&new.target);
+    let mount =
+        container.mounts().find(|mount| mount.is_writable() && mount.destination().is_some_and(is_there))?;
+    let old = if mount.is_bind() { mount.source()? } else { mount.volume()? };
+    (Path::new(old) != Path::new(&new.source)).then_some(old)
+}
+
+/// An engine makes an empty folder in the place of a path that does not exist.
+fn has_bound_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let node = &change.node;
+    for (name, local) in input.local.iter().filter(|(name, _)| input.on_node.storage.contains(*name)) {
+        let message = format!("{local} has no effect, because {} binds {name} of {node}", change.shown.stack);
+        verdict.warnings.push(advice(message, "an entry of `files` places yours there"));
+    }
+    for service in change.starting() {
+        let absent = service
+            .storage()
+            .filter(|one| is_folder(&one.name) && !input.on_node.storage.contains(&one.name));
+        for Storage { name, is_writable, .. } in absent {
+            let help = if let Some(local) = input.local.get(&name) {
+                format!(
+                    "to place yours there, add `{}: {{from: {local}, to: {name}}}` to `files`, and run `skep up`",
+                    service.key
+                )
+            } else if !is_writable && !is_written(change, &name) {
+                format!("copy it to {node}, restore it from a backup, or place it with `files`")
+            } else if let Some((owner, disk)) = input.layout.missing_disk(&name, &node.0) {
+                format!("it belongs on the disk {} of {owner}", disk.display())
+            } else {
+                continue;
+            };
+            verdict.refusals.push(Finding::of_service(
+                &service.name(),
+                format!("it binds {name}, which {node} lacks"),
+                help,
+            ));
+        }
+    }
+}
+
+fn is_written(change: &ProjectChange, folder: &str) -> bool {
+    let mut all = change.starting().into_iter().flat_map(ProjectService::storage);
+    all.any(|one| one.is_writable && Path::new(folder).starts_with(&one.name))
+}
+
+fn has_external_parts(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some(rollout) = change.rollout().filter(|rollout| !rollout.started.is_empty()) else { return };
+    let node = &change.node;
+    for name in rollout.wanted.external("networks") {
+        let overlays = input.swarm.networks.iter().filter(|network| network.is_overlay());
+        let takes_tasks =
+            input.swarm.members.iter().any(|member| member.name() == node.0 && member.takes_tasks());
+        verdict.refusals.push(match overlays.chain(&input.on_node.networks).find(|network| network.name() == name) {
+            None => advice(
+                format!("the external network {name} does not exist on {node}"),
+                format!("name the stack that makes it in `needs`, or run `docker network create {}` on {node}", typed_word(name)),
+            ),
+            Some(network) if network.is_overlay() && !network.is_attachable() => advice(
+                format!("the overlay network {name} takes only tasks of the swarm"),
+                "use a network with `attachable: true`",
+            ),
+            Some(network) if network.is_overlay() && !takes_tasks => advice(
+                format!("no container can join the overlay network {name} while {node} takes no tasks"),
+                format!("run `skep node activate {node}`"),
+            ),
+            Some(_) => continue,
+        });
+    }
+    for name in rollout.wanted.external("volumes") {
+        let is_explained = input.catalog.missed_by_project(&change.shown.stack, node, name).is_some();
+        if !input.on_node.storage.contains(name) && !is_explained {
+            let help = format!("for an empty one, run `docker volume create {}` on {node}", typed_word(name));
+            verdict
+                .refusals
+                .push(advice(format!("the external volume {name} does not exist on {node}"), help));
+        }
+    }
+    for name in [rollout.wanted.external("configs"), rollout.wanted.external("secrets")].concat() {
+        let message =
+            format!("{name} is external, and only tasks can read the configs and secrets of a swarm");
+        verdict.refusals.push(advice(message, "give it a `file`"));
+    }
+}
+
+fn redefines_nothing(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some((rollout, last)) = change.rollout().zip(input.on_node.last.as_ref()) else { return };
+    for name in rollout.wanted.redefined("networks", last) {
+        let help = format!(
+            "give it another `name`; or run `skep stack rm {}`, which keeps the data, and deploy it again",
+            last.name()
+        );
+        verdict
+            .refusals
+            .push(advice(format!("an engine cannot change the settings of the network {name}"), help));
+    }
+    for name in rollout.wanted.redefined("volumes", last) {
+        let help = "keep its settings, or use a volume with another name";
+        verdict
+            .refusals
+            .push(advice(format!("an engine cannot change the settings of the volume {name}"), help));
+    }
+}
+
+fn takes_no_name(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    for service in change.starting() {
+        let mut others =
+            input.on_node.containers.iter().filter(|one| !service.has(one) && !change.stops(one));
+        if let Some(other) = others.find(|one| Some(one.name()) == service.container_name()) {
+            let statement = format!("{} has another container with the name {}", change.node, other.name());
+            verdict.refusals.push(Finding::of_service(
+                &service.name(),
+                statement,
+                "choose another `container_name`",
+            ));
+        }
+    }
+}
+
+fn warns_neighbours(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let containers = &input.on_node.containers;
+    for guest in containers.iter().filter(|one| one.is_alive() && !change.stops(one)) {
+        if let Some(owner) =
+            containers.iter().find(|owner| change.stops(owner) && guest.has_network_of(owner))
+        {
+            let message = format!("{} loses its network together with {}", guest.name(), owner.name());
+            verdict
+                .warnings
+                .push(advice(message, "make that container again afterwards").caused_by(Cause::Downtime));
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! What should run of a project, and the one judge of whether it does.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use skep_agent::facts::projects::ProjectContainer;
+use skep_docker::{Activity, Member};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Finding, Host, NextCommand};
+
+use super::{Document, LABEL};
+use crate::health::{Condition, ServiceHealth};
+
+const VERSION: u32 = 1;
+
+/// The part of a project that has no secrets. Its node reports it with its facts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Note {
+    version: u32,
+    /// The name of the project.
+    pub name: String,
+    services: BTreeMap<String, NotedService>,
+    /// Its local volumes and its folders.
+    pub storage: BTreeSet<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct NotedService {
+    replicas: usize,
+    may_end: bool,
+}
+
+/// How a service of a project is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProjectHealth {
+    /// Its name in the files.
+    pub key: String,
+    /// Its node.
+    pub node: NodeName,
+    /// Its numbers and words. It is [`Condition::Stopped`] if a start may help.
+    pub health: ServiceHealth,
+}
+
+impl Note {
+    /// That of a project.
+    pub fn of(document: &Document) -> Self {
+        let services = document.services().map(|service| {
+            (
+                service.key.to_owned(),
+                NotedService { replicas: service.replicas(), may_end: service.may_end() },
+            )
+        });
+        let storage = document.services().flat_map(|service| service.storage()).map(|storage| storage.name);
+        Self {
+            version: VERSION,
+            name: document.name().to_owned(),
+            services: services.collect(),
+            storage: storage.collect(),
+        }
+    }
+
+    /// None if the text is not a note.
+    pub fn read(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
+    }
+
+    /// The text of its file.
+    pub fn text(&self) -> String {
+        serde_json::json!(self).to_string()
+    }
+
+    /// The projects that a host has.
+    pub fn on_host(host: &Host) -> Vec<Self> {
+        host.facts.surroundings.projects.notes.iter().filter_map(|text| Self::read(text)).collect()
+    }
+
+    /// The projects in the labels of a member, with no more than the names of their services.
+    pub fn on_member(member: &Member) -> Vec<Self> {
+        let note = |(key, services): (&str, &str)| {
+            let name = key.strip_prefix(LABEL)?.to_owned();
+            let services = services
+                .split_terminator(',')
+                .map(|key| (key.to_owned(), NotedService { replicas: 1, may_end: false }));
+            Some(Self { version: VERSION, name, services: services.collect(), storage: BTreeSet::new() })
+        };
+        member.labels().pairs().filter_map(note).collect()
+    }
+
+    /// The value of that label.
+    pub fn label(&self) -> String {
+        Vec::from_iter(self.services.keys().cloned()).join(",")
+    }
+
+    /// The same with only these services.
+    #[must_use]
+    pub fn only(mut self, keys: &[String]) -> Self {
+        self.services.retain(|key, _| keys.contains(key));
+        self
+    }
+
+    /// How its services are, with these containers on its node.
+    pub fn judge(&self, node: &NodeName, containers: &[ProjectContainer]) -> Vec<ProjectHealth> {
+        let one = |(key, wanted): (&String, &NotedService)| {
+            let own = Vec::from_iter(
+                containers.iter().filter(|one| one.project == self.name && one.service == *key),
+            );
+            let worst = own.iter().map(|one| (wanted.condition(one), words(one))).max();
+            let (condition, reason) = match worst {
+                _ if own.len() < wanted.replicas => {
+                    (Condition::Stopped, format!("{node} lists no container for it"))
+                }
+                None => (Condition::Running, String::new()),
+                Some((condition, _)) if condition <= Condition::Running => (condition, String::new()),
+                Some((Condition::Starting, _)) => (Condition::Starting, "its container starts".to_owned()),
+                Some((condition, status)) => (condition, format!("on {node}, {status}")),
+            };
+            let health = ServiceHealth {
+                service: format!("{}_{key}", self.name),
+                stack: Some(self.name.clone()),
+                condition,
+                running: own.iter().filter(|one| wanted.condition(one) <= Condition::Running).count(),
+                wanted: wanted.replicas,
+                reason,
+            };
+            ProjectHealth { key: key.clone(), node: node.clone(), health }
+        };
+        self.services.iter().map(one).collect()
+    }
+
+    /// The same for a node that cannot be read.
+    pub fn judge_unread(&self, node: &NodeName, reason: &str) -> Vec<ProjectHealth> {
+        let mut all = self.judge(node, &[]);
+        for one in &mut all {
+            one.health.condition = Condition::Failed;
+            reason.clone_into(&mut one.health.reason);
+        }
+        all
+    }
+}
+
+impl NotedService {
+    fn condition(&self, container: &ProjectContainer) -> Condition {
+        match Activity::of(&container.status) {
+            Activity::Runs | Activity::Starts if container.is_cut_off => Condition::Stopped,
+            Activity::Runs => Condition::Running,
+            Activity::Starts => Condition::Starting,
+            Activity::Succeeded if self.may_end => Condition::Finished,
+            Activity::Succeeded | Activity::Stopped => Condition::Stopped,
+            Activity::Unhealthy | Activity::Restarts => Condition::Failed,
+        }
+    }
+}
+
+fn words(container: &ProjectContainer) -> String {
+    if container.is_cut_off && Activity::of(&container.status) <= Activity::Starts {
+        return "the container whose network it uses has restarted, and has cut it off".to_owned();
+    }
+    container.status.to_lowercase()
+}
+
+impl ProjectHealth {
+    /// The error if it is not well.
+    pub fn finding(&self) -> Finding {
+        let service = &self.health.service;
+        let finding = Finding::of_service(
+            service,
+            self.health.summary(),
+            format!("`skep stack logs {service}` may show why"),
+        );
+        if self.health.condition == Condition::Stopped {
+            finding.then_run(NextCommand::up("starts it"))
+        } else {
+            finding
+        }
+    }
+}

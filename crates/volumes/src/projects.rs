@@ -1,0 +1,116 @@
+//! The data of Compose projects. No label stops their containers, so skep does that itself.
+
+use skep_agent::backup::Presence;
+use skep_agent::backup::folders::{is_folder, overlap};
+use skep_base::words::typed_word;
+use skep_docker::is_anonymous;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::volume_labels::Place;
+use skep_plan::cluster::{Cause, DataRisk, Finding};
+use skep_plan::plan::Step;
+use skep_plan::plan::backup::BackupAction;
+use skep_stack::compose::{self, Note};
+use skep_stack::health::Condition;
+use skep_stack::pins;
+
+use super::{Catalog, step};
+
+impl Catalog {
+    fn notes(&self, node: &NodeName) -> impl Iterator<Item = Note> {
+        self.projects.get(node).into_iter().flat_map(|has| &has.notes).filter_map(|text| Note::read(text))
+    }
+
+    /// The projects of a node that mount one of these volumes.
+    pub(super) fn projects_with(&self, node: &NodeName, volumes: &[String]) -> Vec<Note> {
+        let is_meant = |own: &String| volumes.iter().any(|volume| own == volume || overlap(own, volume));
+        self.notes(node).filter(|note| note.storage.iter().any(is_meant)).collect()
+    }
+
+    /// Whether a container belongs to one of those.
+    pub(super) fn is_in_project(&self, node: &NodeName, volumes: &[String], container: &str) -> bool {
+        let mut containers = self.projects.get(node).into_iter().flat_map(|has| &has.containers);
+        let Some(own) = containers.find(|one| one.id == container) else { return false };
+        self.projects_with(node, volumes).iter().any(|note| note.name == own.project)
+    }
+
+    /// The steps that stop those, and the steps that start them again.
+    pub(super) fn around_projects(&self, node: &NodeName, volumes: &[String]) -> (Vec<Step>, Vec<Step>) {
+        let steps = |note: &Note| {
+            let all = note.judge(node, &self.projects[node].containers).into_iter();
+            let services =
+                all.filter(|one| one.health.condition != Condition::Finished).map(|one| one.key).collect();
+            let stop = BackupAction::StopProject { project: note.name.clone() };
+            let start = BackupAction::StartProject { project: note.name.clone(), services };
+            (step(node, stop), step(node, start))
+        };
+        self.projects_with(node, volumes).iter().map(steps).unzip()
+    }
+
+    /// Fails if a node would lose data that its project needs.
+    pub(super) fn refuse_project(&self, node: &NodeName, volumes: &[String]) -> Result<(), Finding> {
+        let Some(Note { name, .. }) = self.projects_with(node, volumes).pop() else { return Ok(()) };
+        let message = format!("the project {name} uses {} on {node}", volumes[0]);
+        let help = format!(
+            "run `skep stack rm {name}` first, which keeps its data; afterwards, set its `compose_on`, and run `skep up`"
+        );
+        Err(Finding::of(node, message, help))
+    }
+
+    /// Why a project must not start on a node with what that has of a volume or folder. None if no other data are known.
+    pub fn missed_by_project(&self, project: &str, node: &NodeName, volume: &str) -> Option<Finding> {
+        let is_chosen = self.member(node).and_then(|member| pins::place(member, volume)) == Some(Place::Here);
+        let exists = self.volume(node, volume).is_some();
+        if is_chosen && exists {
+            return None;
+        }
+        let is_awaited = self.entry(node, volume).is_some_and(|entry| entry.presence == Presence::Awaited);
+        let real = self.valid_on(volume).into_iter().find(|other| other != node);
+        if real.is_none() && exists && self.has_files(node, volume) && !is_awaited {
+            return None;
+        }
+        let word = typed_word(volume);
+        let refusal = |place: String, way: String| {
+            let message =
+                format!("{project} would start on {node} without the data of {volume}, which {place}");
+            Finding::of(node, message, format!("{way}; then run `skep up`")).risking(DataRisk::StayBehind)
+        };
+        let mut holders =
+            self.holders(volume).into_iter().filter(|other| *other != node && self.has_files(other, volume));
+        if let Some(holder) = holders.find(|holder| real.as_ref().is_none_or(|real| real == *holder)) {
+            return Some(refusal(format!("are on {holder}"), self.way_to_move(project, node, volume)));
+        }
+        if let Some((of, _)) = self.newest_backup(volume)
+            && (of != node || !exists || is_awaited)
+        {
+            let missed = refusal(
+                format!("are in the backups of {of}"),
+                format!("run `skep volume restore {word} --on {node}`"),
+            );
+            // A plan that sets up the backups of a new machine restores them too.
+            return Some(if self.ready.contains(node) {
+                missed
+            } else {
+                missed.caused_by(Cause::WaitsForData)
+            });
+        }
+        let former =
+            compose::members(project, &self.swarm).into_iter().map(|member| NodeName::from(member.name()));
+        let silent = former.chain(real).find(|other| !self.volumes.contains_key(other))?;
+        let way = format!("switch {silent} on; if its data are lost for good, run `skep node rm {silent}`");
+        Some(refusal(format!("may be on {silent}"), way))
+    }
+
+    /// What a move needs comes before the project stops.
+    fn way_to_move(&self, project: &str, node: &NodeName, volume: &str) -> String {
+        let stop = format!("stop it with `skep stack rm {project}`");
+        if self.is_unwanted || is_anonymous(volume) {
+            return format!("{stop}, and copy the files to the same place on {node}");
+        }
+        if is_folder(volume) && !self.is_copied(volume) {
+            return format!(
+                "skep moves folders through their backups, so first write `{volume}: freeze` under `backup.volumes`"
+            );
+        }
+        format!("{stop}, and run `skep volume move {} {node}`", typed_word(volume))
+    }
+}

@@ -1,0 +1,65 @@
+//! The commands for a stack with `compose_on`.
+
+pub(crate) mod commands;
+pub(super) mod deploy;
+pub(crate) mod select;
+
+use std::time::Duration;
+
+use skep_agent::host::Fault;
+use skep_docker::SwarmSnapshot;
+use skep_exec::apply::project::{Compose, ProjectExecutor};
+use skep_exec::apply::stack::{Manager, Waiting};
+use skep_exec::fleet::HostSession;
+use skep_gate::Allowed;
+use skep_gate::project::ProjectChange;
+use skep_inventory::model::NodeName;
+use skep_stack::compose;
+
+use crate::run::connections::Connections;
+use crate::run::exit;
+use crate::run::failure::Failure;
+
+/// Does `work` on the node of a project.
+pub(crate) async fn on_node<T>(
+    connections: Connections<'_>,
+    node: &NodeName,
+    work: impl AsyncFn(&HostSession) -> Result<T, Fault>,
+) -> Result<T, Failure> {
+    let reached = async |session: &HostSession| Ok(Box::pin(work(session)).await);
+    match Box::pin(connections.on_nodes(|own| own == node, reached)).await.pop() {
+        Some((_, Ok(done))) => Ok(done?),
+        Some((_, Err(fault))) => Err(Failure::new(exit::UNREACHABLE, &fault).help("see `skep status`")),
+        None => Err(Failure::usage(format!("the inventory has no node {node}"))),
+    }
+}
+
+fn executor<'e>(
+    connections: Connections<'e>,
+    session: &'e HostSession,
+    change: &'e Allowed<ProjectChange>,
+    limit: Duration,
+) -> ProjectExecutor<'e> {
+    ProjectExecutor::new(
+        session,
+        change,
+        Waiting { limit, sink: &connections.run.sink, stop: &connections.run.stop },
+    )
+}
+
+/// After a switch into the swarm, the stack is not a project any more.
+pub(super) async fn forget(
+    connections: Connections<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+    stack: &str,
+) -> Result<(), Failure> {
+    for member in compose::members(stack, swarm) {
+        on_node(connections, &member.name().into(), async |session| {
+            Compose::new(session, stack).forget().await
+        })
+        .await?;
+        manager.label_project(member, stack, None).await?;
+    }
+    Ok(())
+}

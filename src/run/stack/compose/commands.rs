@@ -1,0 +1,126 @@
+//! Restarts, removes and lists projects.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use skep_docker::SwarmSnapshot;
+use skep_exec::apply::project::Compose;
+use skep_exec::apply::stack::Manager;
+use skep_exec::fleet::HostSession;
+use skep_gate::project::{OnNode, ProjectChange, ProjectInput};
+use skep_gate::{Allowed, Decision};
+use skep_inventory::model::NodeName;
+use skep_stack::compose::{self, Note, ProjectHealth};
+
+use super::select::{Selected, Selection};
+use super::{executor, on_node};
+use crate::run::connections::Connections;
+use crate::run::failure::Failure;
+use crate::run::stack::START_LIMIT;
+use crate::run::workflow::Workflow;
+
+/// Shows the plan of a restart, asks, and restarts. Returns whether the services run.
+pub(crate) async fn restart(
+    flow: &Workflow<'_>,
+    swarm: &SwarmSnapshot,
+    selection: &Selection<'_>,
+    limit: Duration,
+) -> Result<bool, Failure> {
+    let connections = flow.connections();
+    let Selected { on_node, deployed, keys } = selection.read(connections).await?;
+    let decision = decide(
+        connections,
+        &ProjectChange::restart(selection.node, &on_node, &deployed, keys),
+        &on_node,
+        swarm,
+    );
+    flow.run.show_stack(&decision.plan().shown);
+    match decision.allowed() {
+        Some(change) if flow.confirm("Restart this?") => execute(connections, &change, limit).await,
+        _ => Ok(false),
+    }
+}
+
+/// One plan for each node on which skep has deployed this project.
+pub(crate) async fn plan_removal(
+    connections: Connections<'_>,
+    swarm: &SwarmSnapshot,
+    name: &str,
+) -> Result<Vec<Decision<ProjectChange>>, Failure> {
+    let labelled = compose::members(name, swarm).into_iter().map(|member| NodeName::from(member.name()));
+    let mut decisions = Vec::new();
+    for node in BTreeSet::from_iter(labelled.chain(connections.run.inventory.compose_on(name).cloned())) {
+        let has =
+            on_node(connections, &node, async |session| Compose::new(session, name).read(&[]).await).await?;
+        if has.note.is_some() {
+            decisions.push(decide(connections, &ProjectChange::remove(name, &node, &has), &has, swarm));
+        }
+    }
+    Ok(decisions)
+}
+
+/// Executes such a plan.
+pub(crate) async fn remove(
+    connections: Connections<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+    change: &Allowed<ProjectChange>,
+) -> Result<(), Failure> {
+    execute(connections, change, START_LIMIT).await?;
+    for member in compose::members(&change.shown.stack, swarm)
+        .into_iter()
+        .filter(|member| member.name() == change.node.0)
+    {
+        manager.label_project(member, &change.shown.stack, None).await?;
+    }
+    Ok(())
+}
+
+/// How the services of all projects are that the swarm knows.
+pub(crate) async fn services(connections: Connections<'_>, swarm: &SwarmSnapshot) -> Vec<ProjectHealth> {
+    let notes = BTreeMap::from_iter(
+        swarm.members.iter().map(|member| (NodeName::from(member.name()), Note::on_member(member))),
+    );
+    let judge = async |session: &HostSession| {
+        let mut all = Vec::new();
+        for labelled in &notes[session.node()] {
+            let compose = Compose::new(session, &labelled.name);
+            all.extend(compose.judge(compose.note().await?.as_ref().unwrap_or(labelled)).await?);
+        }
+        Ok(all)
+    };
+    let mut all = Vec::new();
+    for (node, judged) in
+        Box::pin(connections.on_nodes(|node| notes.get(node).is_some_and(|own| !own.is_empty()), judge)).await
+    {
+        match judged {
+            Ok(services) => all.extend(services),
+            Err(_) => all.extend(
+                notes[&node]
+                    .iter()
+                    .flat_map(|note| note.judge_unread(&node, &format!("skep cannot read {node}"))),
+            ),
+        }
+    }
+    all
+}
+
+fn decide(
+    connections: Connections<'_>,
+    change: &ProjectChange,
+    on_node: &OnNode,
+    swarm: &SwarmSnapshot,
+) -> Decision<ProjectChange> {
+    change.decide(&ProjectInput::new(on_node, swarm, connections.run.inventory))
+}
+
+async fn execute(
+    connections: Connections<'_>,
+    change: &Allowed<ProjectChange>,
+    limit: Duration,
+) -> Result<bool, Failure> {
+    on_node(connections, &change.node, async |session| {
+        executor(connections, session, change, limit).run().await
+    })
+    .await
+}
