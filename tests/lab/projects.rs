@@ -142,7 +142,7 @@ fn overlay() {
 
     bench.lab().stop_node("n2").unwrap();
     bench.settles("n1", |members| members[1].contains("Down"));
-    skep(bench, "status --wait 0").exits(5).prints("waits for n2, which is down");
+    skep(bench, "status --wait 0").exits(5).prints("wait for n2, which is down: home_db, home_once");
     bench.lab().start_node("n2").unwrap();
     bench.settles_to("n2", RUNNING, all);
     is_served();
