@@ -15,6 +15,8 @@ use crate::promises::{Fate, Home, Promise, Promises};
 
 /// How long new tasks must run before they count.
 const STEADY: Duration = Duration::from_secs(1);
+/// The most that a slow node gets instead.
+const STEADY_IF_SLOW: Duration = Duration::from_secs(6);
 /// How long the swarm may take to make a successor, or to give one up.
 const BEFORE_A_CURE: Duration = Duration::from_secs(1);
 /// How long a node whose engine has restarted may take to report the end of its tasks.
@@ -158,19 +160,23 @@ impl<'a> Comparison<'a> {
                 Standing::Broken(difference) => differences.push(*difference),
             }
         }
-        let is_steady = self.is_steady(new_tasks, now) || now > STARTING;
+        let is_steady = self.is_steady(new_tasks, swarm, now) || now > STARTING;
         if open.is_empty() && (is_steady || !differences.is_empty()) {
             return Next::Over(differences);
         }
         Next::Wait(open)
     }
 
-    fn is_steady(&mut self, new_tasks: BTreeSet<String>, now: Duration) -> bool {
+    fn is_steady(&mut self, new_tasks: BTreeSet<String>, swarm: &SwarmSnapshot, now: Duration) -> bool {
         if new_tasks != self.steady.0 {
             self.steady = (new_tasks, now);
         }
         let (tasks, since) = &self.steady;
-        tasks.is_empty() || now >= *since + STEADY
+        // A node that is slow to start a task is also slow to report that it has crashed.
+        let new = swarm.tasks.iter().filter(|task| tasks.contains(task.id()));
+        let start =
+            new.filter_map(|task| Duration::try_from(task.since().duration_since(task.created())).ok()).max();
+        tasks.is_empty() || now >= *since + start.unwrap_or_default().clamp(STEADY, STEADY_IF_SLOW)
     }
 
     fn standing(

@@ -66,6 +66,15 @@ fn a_successor_counts_after_one_second_and_an_old_task_at_once() {
 }
 
 #[test]
+fn a_successor_that_was_slow_to_start_must_run_as_long() {
+    for (running_since, story) in [("05", "3: kept"), ("59", "6: kept")] {
+        let mut slow = task(2, "n3", "running running");
+        slow["Status"]["Timestamp"] = format!("2026-01-01T00:00:{running_since}Z").into();
+        assert_eq!(moved(&json!({}), &[slow]), story);
+    }
+}
+
+#[test]
 fn a_task_without_a_successor_is_cured_once() {
     for policy in [json!({"Condition": "none"}), json!({"MaxAttempts": 3})] {
         assert_eq!(
