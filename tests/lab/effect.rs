@@ -222,8 +222,8 @@ fn reboot_by_hand() {
     skep(bench, "up").exits(0);
     // In a reboot, systemd may end the containers while their engine still reports to the swarm.
     bench.on("n2", "sleep 15; kill $(docker inspect -f '{{.State.Pid}}' $(docker ps -q)); sleep 8; systemctl restart docker");
+    bench.succeeds_on("n2", "test $(docker ps -q | wc -l) = 1");
     let are_started = || {
-        bench.succeeds_on("n2", "test $(docker ps -q | wc -l) = 1");
         skep(bench, "status").exits(1).never("finished");
         skep(bench, "up").exits(0);
         assert_eq!(running(bench, "n2"), "web_always web_once web_slow");
@@ -232,6 +232,9 @@ fn reboot_by_hand() {
 
     bench.on("n2", "sleep 15; touch /run/old-boot; systemd-run -q --on-active=1 --timer-property=AccuracySec=1s systemctl reboot");
     bench.succeeds_on("n2", "test ! -e /run/old-boot");
+    // If the engine has stopped first, the tasks count as failed, and the swarm also starts `once`. The status gives the swarm
+    // three seconds to replace a task.
+    bench.succeeds_on("n2", "docker ps | grep web_always && sleep 4");
     are_started();
 }
 
