@@ -90,6 +90,7 @@ pub fn webhook(bytes: &[u8]) {
 /// The target of backups, a file with a login to S3, and the value of `--from`. A target means the same when it is
 /// shown, and ssh takes no part of it for an option.
 pub fn backup(bytes: &[u8]) {
+    skep_agent::backup::fuzz_relay(bytes);
     // The state of a swarm is in its backup too.
     let managers = [("a".to_owned(), [10, 0, 0, 1].into())].into();
     let mut readdresser = skep_agent::raft::Readdresser::new(&String::from_utf8_lossy(bytes), &managers);

@@ -3,6 +3,9 @@
 //! A copy of the agent stays on the node for this. systemd starts it for each [`Job`], so a job ends well even if the
 //! controller is off or gets killed.
 
+mod address;
+mod at_rest;
+pub mod before_update;
 mod cause;
 mod copy;
 mod disk;
@@ -10,27 +13,35 @@ mod engine;
 mod files;
 pub mod folders;
 mod freeze;
+mod frequent;
+mod head_start;
 mod in_place;
 mod installed;
 mod job;
 pub mod lost;
 mod mapped;
 pub mod new_folders;
+mod onward;
 mod open;
 pub mod owner;
+mod pace;
+pub mod peers;
 pub mod places;
 mod real_copy;
+mod relay;
 mod repair;
 mod restic;
 mod restic_output;
 mod restore;
 mod settings;
 mod shares;
+pub mod standby;
 mod state;
 pub mod stored;
 mod swap;
 mod take_over;
 mod target;
+mod thinning;
 mod unbound;
 mod upkeep;
 pub mod volume;
@@ -40,6 +51,7 @@ use std::process::ExitCode;
 pub use installed::Installed;
 pub(crate) use installed::folders_with_files;
 pub use job::{Job, Purpose, Source, Unrepairable};
+pub use relay::fuzz_relay;
 pub use settings::{Mode, Settings, Target};
 pub use state::{Entry, Night, Presence, RealCopy, Snapshot, State};
 
@@ -56,6 +68,7 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
         ["open"] => {
             job::noted(host, "open", restic(places::NEW_SETTINGS).and_then(|restic| open::open(&restic)))
         }
+        ["relay", program, arguments @ ..] => relay::run(program, arguments),
         ["note"] => new_folders::run(host),
         ["held"] => lost::print_held(host),
         ["recheck"] => lost::recheck(host),
@@ -69,6 +82,12 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
     let Err(Fault { what, cause, help }) = done else { return ExitCode::SUCCESS };
     eprintln!("{what}: {cause}{}", help.map(|help| format!("; {help}")).unwrap_or_default());
     ExitCode::FAILURE
+}
+
+/// Runs one of the commands that the limited login of `skep serve` has.
+pub(crate) fn limited(command: &str) -> std::io::Result<()> {
+    let run = if command == standby::COMMAND { standby::print } else { before_update::run };
+    run(&Host::real()).map_err(|fault| std::io::Error::other(fault.to_string()))
 }
 
 /// Seconds since 1970.

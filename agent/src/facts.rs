@@ -23,6 +23,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::backup::Installed;
+use crate::backup::peers::Holding;
 use crate::host::Host;
 use crate::resource::tree;
 
@@ -134,6 +135,7 @@ impl Facts {
                 network,
                 storage,
                 surroundings: Surroundings {
+                    holding: Holding::read(host),
                     projects: projects::Projects::read(host, &engine),
                     ..surroundings
                 },

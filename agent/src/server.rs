@@ -28,6 +28,7 @@ use nix::sys::stat::{Mode, umask};
 
 pub use streams::Streams;
 
+use crate::backup::{before_update, standby};
 use crate::host::Host;
 use crate::wire;
 
@@ -82,6 +83,10 @@ fn limited(words: &[&str]) -> Option<io::Result<()>> {
         [old_images::COMMAND, ref digests @ ..] => old_images::run(digests),
         [task_files::COMMAND, ref services @ ..] => task_files::run(services),
         ["hand-over", verb @ ("guard" | "end"), address] => hand_over::run(verb, address.parse().ok()?),
+        [command @ (standby::COMMAND | before_update::COMMAND)] => {
+            println!("{}", wire::hello());
+            crate::backup::limited(command)
+        }
         [pull::GET, name] => pull::run(name, None),
         [pull::ASK, name, other] => pull::run(name, Some(other)),
         _ => return None,

@@ -14,6 +14,7 @@ use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Deploy;
 use crate::run::stack::{deploy, exec, logs, remove, rollback, spread, switch, volumes};
+use crate::run::volume::take_back;
 
 pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> {
     match command {
@@ -29,7 +30,8 @@ pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> 
         Stack::Ls(arguments) => ls::run(common, &arguments).await,
         Stack::Ps { stack } => ps::run(common, &stack).await,
         Stack::Logs(arguments) => logs::run(common, &arguments).await,
-        Stack::Rollback(arguments) => rollback::run(common, &arguments).await,
+        Stack::Rollback { chosen, data: false } => rollback::run(common, &chosen).await,
+        Stack::Rollback { chosen, data: true } => Box::pin(take_back::run(common, &chosen)).await,
         Stack::RecreateVolumes { stack } => volumes::run(common, &stack).await,
         Stack::Rm { stacks } => remove::run(common, &stacks).await,
     }

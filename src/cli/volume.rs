@@ -68,7 +68,7 @@ pub(super) enum VolumeCommand {
     },
     /// Replace volumes by their backups, and restart their services; the replaced files are kept
     #[command(
-        after_help = "Examples:\n  skep volume restore web_db --as web_db_check   a second volume, to look first\n  skep volume restore web_db --from 2026-12-24\n  skep volume restore web_db --on n3             if its node is lost\n  skep volume restore --all                      all that nodes have lost\n  skep volume restore web_db --path conf/app.ini one file"
+        after_help = "Examples:\n  skep volume restore web_db --as web_db_check   a second volume, to look first\n  skep volume restore web_db --from 2026-12-24\n  skep volume restore --lost n2                  all services of n2, on other nodes\n  skep volume restore web_db --on n3             one of them\n  skep volume restore --all                      all that nodes have lost\n  skep volume restore web_db --path conf/app.ini one file"
     )]
     Restore(RestoreArgs),
     /// Replace damaged data in the backups by the files of the volumes
@@ -130,11 +130,14 @@ pub(super) struct WhichBackup {
 #[derive(Debug, Args)]
 pub(super) struct RestoreArgs {
     /// The volumes, bound folders, or `shares/NAME`
-    #[arg(required_unless_present = "all", conflicts_with = "all")]
+    #[arg(required_unless_present_any = ["all", "lost"], conflicts_with = "all")]
     volumes: Vec<String>,
     /// Restore all volumes that have a backup and that their node has lost
     #[arg(long)]
     all: bool,
+    /// Start all services that wait for this node on other nodes, from the copies of their data
+    #[arg(long, value_name = "NODE", conflicts_with_all = ["volumes", "all", "of", "path", "into"], add = ArgValueCandidates::new(candidates::nodes))]
+    lost: Option<NodeName>,
     #[command(flatten)]
     backup: WhichBackup,
     /// Only this file or folder; the services keep running, and what is there stays beside it
@@ -222,8 +225,16 @@ pub(super) async fn run(common: &Common, command: VolumeCommand) -> Result<u8, F
 }
 
 async fn restore(common: &Common, arguments: RestoreArgs) -> Result<u8, Failure> {
-    let RestoreArgs { mut volumes, all, backup: WhichBackup { from, of, target }, path, on, into, force } =
-        arguments;
+    let RestoreArgs {
+        mut volumes,
+        all,
+        lost,
+        backup: WhichBackup { from, of, target },
+        path,
+        on,
+        into,
+        force,
+    } = arguments;
     volumes.sort();
     volumes.dedup();
     let path = path.filter(|path| !path.is_empty());
@@ -236,6 +247,7 @@ async fn restore(common: &Common, arguments: RestoreArgs) -> Result<u8, Failure>
     let number = target.map(|number| number.to_string());
     let (time, moment) = from.unzip();
     let options = [
+        ("--lost", lost.as_ref().map(|lost| &lost.0)),
         ("--from", time.as_ref()),
         ("--on", on.as_ref().map(|on| &on.0)),
         ("--of", of.as_ref()),
@@ -244,13 +256,12 @@ async fn restore(common: &Common, arguments: RestoreArgs) -> Result<u8, Failure>
         ("--target", number.as_ref()),
     ];
     let words = typed(&if all { vec!["--all".to_owned()] } else { volumes.clone() }, &options, force);
-    volume::restore::restore(
-        common,
-        &Restore { volumes, of: of.map(NodeName), on, into, force },
-        &Selection { moment, target, path },
-        words,
-    )
-    .await
+    let wanted = &Restore { volumes, of: of.map(NodeName), on, into, force };
+    let selection = &Selection { moment, target, path };
+    match lost {
+        Some(lost) => Box::pin(volume::take_over::run(common, &lost, wanted, selection, words)).await,
+        None => volume::restore::restore(common, wanted, selection, words).await,
+    }
 }
 
 /// The words of a command, for the hint that repeats it.

@@ -78,16 +78,16 @@ pub(crate) async fn unasked(flow: &mut Workflow<'_>, plan: Plan) -> bool {
 }
 
 /// Executes a part of a plan that the user has agreed to. The gate judges it again, because earlier parts change the swarm.
-pub(crate) async fn part(flow: &mut Workflow<'_>, part: Plan) {
+/// Returns whether it is done.
+pub(crate) async fn part(flow: &mut Workflow<'_>, part: Plan) -> bool {
     match gate::for_hosts(flow.connections(), part).await {
-        Decision::Allowed(part) => {
-            steps(flow, &part).await;
-        }
+        Decision::Allowed(part) => steps(flow, &part).await,
         Decision::Refused(refused) => {
             for refusal in &refused.plan().refusals {
                 flow.run.print_failure(&Failure::failed(&refusal.message).help(refusal.help()));
             }
             flow.code = Some(exit::FAILED);
+            false
         }
     }
 }

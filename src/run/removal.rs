@@ -128,8 +128,11 @@ impl Removal<'_> {
         }
         let network =
             Plan::new(vec![floating::after_removal(view, nodes), firewall::after_removal(view, nodes)]);
-        let mut plan = leaving;
-        for part in [network, backup::removal(view, nodes), serve, purge] {
+        // The copies move first, so that a failure leaves the node as it is.
+        let mut plan = Plan { phases: Vec::new(), warnings: Vec::new(), ..leaving.clone() };
+        for part in
+            [backup::hand_over(view, nodes), leaving, network, backup::removal(view, nodes), serve, purge]
+        {
             plan.phases.extend(part.phases);
             plan.warnings.extend(part.warnings);
         }

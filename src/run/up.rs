@@ -216,6 +216,7 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     if !is_whole || flow.run.common.is_declined() {
         return;
     }
+    volume::standby::prepare_after(flow).await;
     // If no host has changed, the deployment of the stacks notes this without a request of its own.
     if flow.run.choices.limit.is_none() && !flow.accounts.is_empty() {
         stack::served::note_hosts(flow.connections()).await;

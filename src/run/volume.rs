@@ -2,11 +2,15 @@
 
 pub(super) mod ages;
 pub(crate) mod backups;
+pub(crate) mod before_update;
 pub(crate) mod catalog;
 pub(crate) mod measure;
 mod pins;
 pub(crate) mod restore;
+pub(crate) mod standby;
 pub(crate) mod swarm_file;
+pub(crate) mod take_back;
+pub(crate) mod take_over;
 
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::{Purpose, Unrepairable};
@@ -130,6 +134,7 @@ pub(crate) async fn choose(common: &Common, choice: Choice, words: Vec<String>) 
             .await;
     let plan = choice::plan(&catalog, &Choice { volume: catalog.data_name(&choice.volume), ..choice });
     make(&mut flow, plan).await;
+    standby::prepare_after(&flow).await;
     Ok(flow.end().await)
 }
 
@@ -155,6 +160,7 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
             execute::unasked(&mut flow, plan).await;
         }
     }
+    standby::prepare_after(&flow).await;
     Ok(flow.end().await)
 }
 

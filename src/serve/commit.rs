@@ -20,6 +20,7 @@ use super::reconcile::Reconciler;
 use super::sources::keyed_sum;
 use super::{git, installed, lease};
 use crate::run::failure::Failure;
+use crate::run::volume::before_update;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
@@ -34,6 +35,8 @@ struct Findings {
     problems: Vec<String>,
     /// Whether another try may solve one of them.
     may_pass: bool,
+    /// How many of them are updates that wait for a backup.
+    awaits_backup: usize,
     waiting: Vec<String>,
 }
 
@@ -42,6 +45,7 @@ impl Findings {
         failure.print(&reconciler.common.printer());
         self.problems.push(shortened(failure.text().trim(), 2000));
         self.may_pass |= failure.code != exit::USAGE;
+        self.awaits_backup += usize::from(failure.code == before_update::WAITS);
     }
 }
 
@@ -164,7 +168,7 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
         }
         Err(failure) => findings.fail(reconciler, failure),
     }
-    let Findings { problems, may_pass, waiting } = findings;
+    let Findings { problems, may_pass, awaits_backup, waiting } = findings;
     // With `hosts`, the parts that wait after a failure are those that this try could not bring.
     let has_failed_on_hosts = reconciler.installation.settings.policy.hosts && !problems.is_empty();
     let is_ahead = |part: &&String| {
@@ -176,7 +180,9 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
     };
     let ahead =
         Vec::from_iter(waiting.iter().filter(is_ahead).filter(|part| ledger.record(part).is_none()).cloned());
-    let tries_left = if may_pass { tries.saturating_sub(1) } else { 0 };
+    // A stack that has failed in another way must not be deployed again and again.
+    let only_waits = awaits_backup == problems.len();
+    let tries_left = if may_pass { tries.saturating_sub(u8::from(!only_waits)) } else { 0 };
     let code = if tries_left > 0 { exit::UNREACHABLE } else { exit::of(problems.is_empty()) };
     let record = CommitRecord {
         id,

@@ -15,6 +15,7 @@ use skep_exec::fleet::agent_commands::AgentCommands;
 use skep_gate::{Allowed, Decision, GateInput, StackChange};
 use skep_http::Repository;
 use skep_inventory::serve::{ImageRule, ServePolicy};
+use skep_plan::plan::layout::Layout;
 use skep_stack::image::Image;
 use skep_stack::ledger::{ImageRecord, ImageState, Ledger};
 use skep_stack::login::Logins;
@@ -26,6 +27,7 @@ use skep_view::report;
 use super::lease;
 use super::reconcile::Reconciler;
 use crate::run::gate::LimitedNodes;
+use crate::run::volume::{before_update, standby};
 
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -103,6 +105,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         let update = update_all(reconciler, due, &observed, &found.repositories, &mut delays);
         code = code.max(lease::holding(&reconciler.installation.node, update).await?);
         remove_replaced(reconciler, updated, &observed).await?;
+        prepare_standbys(reconciler).await?;
     }
     let now = jiff::Timestamp::now();
     let why = delays.first().map(|why| shortened(why, 300));
@@ -240,7 +243,14 @@ async fn update_all(
         };
         let updated = match change {
             Ok(change) => match pull(reconciler, &change, &logins).await {
-                Ok(()) => update(reconciler, &change, logins.to(&Image::read(&pinned).registry)).await,
+                Ok(()) => {
+                    if let Err(failure) = back_up(reconciler, &change, swarm).await {
+                        failure.print(&reconciler.common.printer());
+                        delay("its update waits for a backup".to_owned());
+                        continue;
+                    }
+                    update(reconciler, &change, logins.to(&Image::read(&pinned).registry)).await
+                }
                 Err(why) if why.cause.may_pass() => {
                     delay(format!("{why}; {}", limited::help(&why)));
                     continue;
@@ -268,9 +278,8 @@ async fn decide(
 ) -> Result<Decision<StackChange>, Failure> {
     let swarm = reconciler.manager.snapshot().await?;
     let change = StackChange::replace([(service, spec)], &swarm);
-    let layout = reconciler.installation.settings.layout.clone().unwrap_or_default();
     let no_hosts = BTreeMap::new();
-    let input = GateInput::new(&swarm, layout, &no_hosts);
+    let input = GateInput::new(&swarm, layout(reconciler), &no_hosts);
     let decision = skep_gate::decide(&change, input, &LimitedNodes(&*reconciler.nodes)).await;
     for warning in &decision.plan().planned.shown.warnings {
         reconciler.say(&format!("{}; {}", warning.message, warning.help()));
@@ -286,6 +295,33 @@ async fn pull(
 ) -> Result<(), FetchError> {
     for (image, need) in &change.verdict().needs {
         limited::ensure(&*reconciler.nodes, image, need, logins).await?;
+    }
+    Ok(())
+}
+
+fn layout(reconciler: &Reconciler) -> Layout {
+    reconciler.installation.settings.layout.clone().unwrap_or_default()
+}
+
+async fn back_up(
+    reconciler: &Reconciler,
+    change: &StackChange,
+    swarm: &SwarmSnapshot,
+) -> Result<(), Failure> {
+    before_update::back_up(&*reconciler.nodes, &before_update::of_change(change, swarm, &layout(reconciler)))
+        .await
+}
+
+async fn prepare_standbys(reconciler: &Reconciler) -> Result<(), Failure> {
+    let layout = layout(reconciler);
+    if !layout.has_backups() {
+        return Ok(());
+    }
+    let nodes = &*reconciler.nodes;
+    for (image, need) in standby::needs(nodes, |_| true, reconciler.manager.snapshot().await?, layout).await {
+        if let Err(why) = limited::ensure(nodes, &image, &need, &Logins::of_environment()).await {
+            reconciler.say(&format!("{why}, so it cannot stand by"));
+        }
     }
     Ok(())
 }

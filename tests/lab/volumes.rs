@@ -1,12 +1,16 @@
 //! Backups, restores and moves of volumes. One lab node is the NAS: it is not in the inventory, and serves SFTP.
 
+mod before_update;
 mod contents;
 mod databases;
 mod folders;
 mod history;
+mod holders;
 mod house;
 mod mapped;
+mod power_cuts;
 mod real_copy;
+mod standby;
 mod store;
 mod successors;
 mod target;
@@ -43,6 +47,15 @@ pub(crate) fn trials() -> Vec<Test> {
         ("each_node_gets_its_own_backup_of_an_unbound_folder", folders::on_two_nodes),
         ("a_new_service_waits_for_a_node_that_may_have_its_folder", folders::on_a_node_that_is_off),
         ("a_backup_has_the_writes_through_a_shared_mapping", mapped::run),
+        ("the_services_of_a_lost_node_start_from_the_copies_on_the_others", standby::lost_node),
+        ("frequent_copies_cost_one_freeze_and_none_without_changes", standby::frequent),
+        ("backups_follow_their_holders_and_never_fill_a_disk", holders::settings),
+        ("backups_on_nodes_outlast_a_rename_a_new_machine_and_a_removal", holders::members),
+        ("serve_backs_up_before_an_update_and_one_command_goes_back", before_update::run),
+        ("databases_outlast_power_cuts_1_to_5", || power_cuts::run(0..5)),
+        ("databases_outlast_power_cuts_6_to_10", || power_cuts::run(5..10)),
+        ("databases_outlast_power_cuts_11_to_15", || power_cuts::run(10..15)),
+        ("databases_outlast_power_cuts_16_to_20", || power_cuts::run(15..20)),
     ]
 }
 

@@ -45,7 +45,6 @@ fn first_hour() {
     let (_, page) = laptop.follow("Run a page").pop().expect("the page is loaded last");
     assert!(page.contains("Hello from n1"), "{page}");
     a_missing_controller_is_named_before_any_change(&bench, &laptop);
-    bench.on(BOARD, "mkdir /mnt/usb; mount -t tmpfs usb /mnt/usb");
     laptop.follow("Add a share");
     the_share_is_mounted_by_the_kernel(&bench);
     the_backup_has_the_share(&bench, &laptop);

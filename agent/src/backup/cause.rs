@@ -71,6 +71,20 @@ pub fn restic_fault(what: impl ToString, words: &str) -> Fault {
     Fault { help: Cause::of(words).map(|cause| cause.help().to_owned()), ..Fault::new(what, words) }
 }
 
+/// The same for a repository on this other node.
+pub(super) fn holder_fault(holder: &str, words: &str) -> Fault {
+    let fault = restic_fault(format!("the holder {holder}"), words);
+    match Cause::of(words) {
+        Some(Cause::Full) => fault.help(format!(
+            "make room on {holder}, or choose other `backup.holders` or another `backup.folder`"
+        )),
+        Some(Cause::Login | Cause::NoAnswer) => {
+            fault.help(format!("check that {holder} is on, and run `skep up` for all nodes"))
+        }
+        _ => fault,
+    }
+}
+
 /// Whether restic has reached the repository, and found wrong data in it.
 pub(super) fn is_damage(words: &str) -> bool {
     Cause::of(words) == Some(Cause::Damage)

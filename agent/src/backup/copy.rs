@@ -1,19 +1,16 @@
-//! Copies volumes into the repository: one pass while their containers run, then a short one while they are frozen.
+//! Copies volumes into the repository, and notes the results.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use super::files::{count_files, disk_use};
 use super::folders::{is_folder, is_remote};
-use super::freeze::{self, Freeze};
-use super::job::{self, Worker};
+use super::job::Worker;
 use super::mapped::Flushed;
-use super::places::{COPY_TAG, GENERATION_TAG, IMAGE_TAG, volume_tag};
-use super::restic::{LONG, Pass};
+use super::places::{COPY_TAG, GENERATION_TAG, IMAGE_TAG, UPDATE_TAG, volume_tag};
+use super::restic::{LONG, Pass, Restic};
 use super::unbound::Paths;
-use super::upkeep::UNFINISHED;
 use super::volume::{SHARE, Volume, VolumeKind, groups};
-use super::{Mode, Presence, Purpose, Snapshot, disk, now};
+use super::{Job, Mode, Presence, Purpose, Snapshot, disk, now};
 use crate::host::{Fault, mounts, text};
 
 /// 2026-01-01. A clock before that was never set, and such a snapshot would be the first to be removed.
@@ -221,19 +218,38 @@ impl Worker<'_> {
 
     /// Makes a snapshot of each volume of a group.
     fn copy(&mut self, group: &[&Volume], purpose: Purpose) -> Result<Vec<Snapshot>, Fault> {
+        if let Some(copies) = self.copy_onward(group) {
+            return Ok(copies);
+        }
         let first = group[0];
         let mode = self.settings.mode(&first.name);
         if let (Mode::Before(command), false) =
-            (mode, purpose == Purpose::Move || self.dumped.contains(&first.name))
+            (mode, purpose == Purpose::Move || self.progress.dumped.contains(&first.name))
         {
             self.engine.exec(&self.dumping_container(first)?, command)?;
-            self.dumped.insert(first.name.clone());
+            self.progress.dumped.insert(first.name.clone());
         }
         let flushed = Flushed::flush(group);
         let copied = self.copy_files(group, &flushed);
         // Their pages may still be unwritten, so the next backup cannot trust their times either.
         flushed.mark_written();
-        copied
+        let mut snapshots = copied?;
+        for made in &mut snapshots {
+            made.flushed = flushed.time;
+            made.is_frequent = *self.job == Job::Frequent;
+            if let Job::BeforeUpdate(service, image, _) = self.job {
+                made.before_update = Some((service.clone(), image.clone()));
+            }
+        }
+        Ok(snapshots)
+    }
+
+    /// restic for the first pass over a volume. A holder must have room for all files of a new one.
+    pub(super) fn restic_for(&self, volume: &Volume) -> Restic<'_> {
+        let is_new = self.state.volumes.get(&volume.name).is_none_or(|entry| entry.backup.is_none());
+        let is_checked = is_new && self.restic.holder(&self.restic.own()).is_some();
+        let bytes = if is_checked { disk_use(&volume.path, volume.left_out()) } else { 0 };
+        Restic { needed_room: Some(bytes), ..self.restic.clone() }
     }
 
     fn copy_files(&self, group: &[&Volume], flushed: &Flushed<'_>) -> Result<Vec<Snapshot>, Fault> {
@@ -243,7 +259,12 @@ impl Worker<'_> {
             first.kind == VolumeKind::Share || (first.left_out.is_some() && first.writers().next().is_none());
         if has_nothing_to_freeze || matches!(mode, Mode::Live | Mode::Before(_)) {
             self.report(&format!("copying {}", first.name));
-            return Ok(vec![self.restic.backup_volume(first, &self.tags(first), Pass::Live, LONG)?]);
+            return Ok(vec![self.restic_for(first).backup_volume(
+                first,
+                &self.tags(first),
+                Pass::Live,
+                LONG,
+            )?]);
         }
         // A task may restart at any moment. That spoils a pass, but is unlikely to happen again.
         for _ in 0..3 {
@@ -280,58 +301,12 @@ impl Worker<'_> {
         }
     }
 
-    /// None if a container has run during the last pass.
-    fn copy_at_rest(&self, group: &[&Volume], flushed: &Flushed<'_>) -> Result<Option<Vec<Snapshot>>, Fault> {
-        let look = || -> Result<Vec<Volume>, Fault> {
-            let mut volumes = self.engine.volumes()?;
-            volumes.retain(|volume| group.iter().any(|own| has_users_of(own, volume)));
-            Ok(volumes)
-        };
-        let is_used = look()?.iter().any(|volume| volume.writers().next().is_some());
-        for volume in group {
-            self.report(&format!("copying {}", volume.name));
-            if is_used {
-                self.restic.backup_volume(volume, &[UNFINISHED.to_owned()], Pass::First, LONG)?;
-            }
-        }
-        let (volumes, begun) = (look()?, Instant::now());
-        if !is_used && volumes.iter().any(|volume| volume.writers().next().is_some()) {
-            return Ok(None);
-        }
-        let freeze = Freeze::begin(self.engine, job::file(self.host, self.id, freeze::LIST), &volumes)?;
-        let limit = if is_used { Duration::from_secs(self.settings.longest_freeze) } else { LONG };
-        let before = look();
-        flushed.mark_written();
-        let mut snapshots = Vec::new();
-        let copied = group.iter().try_for_each(|volume| {
-            let left = limit.saturating_sub(begun.elapsed());
-            self.restic
-                .backup_volume(volume, &self.tags(volume), Pass::AtRest, left)
-                .map(|made| snapshots.push(made))
-        });
-        let (after, frozen) = (look(), begun.elapsed());
-        freeze.end()?;
-        if is_used {
-            self.report(&format!("its containers were frozen for {} ms", frozen.as_millis()));
-        }
-        let was_at_rest = was_at_rest(&before?, &after?);
-        if copied.is_ok() && was_at_rest {
-            return Ok(Some(snapshots));
-        }
-        // A part of a group is not a backup either.
-        if !snapshots.is_empty() {
-            self.restic.forget(&Vec::from_iter(snapshots.into_iter().map(|made| made.id)))?;
-        }
-        if frozen >= limit {
-            return Err(Fault::new("the freeze", format!("it was ended after {} s", limit.as_secs()))
-                .help("check the target; raise `backup.longest_freeze`, or copy a dump with `before`"));
-        }
-        if was_at_rest { copied.map(|()| None) } else { Ok(None) }
-    }
-
     fn succeed(&mut self, volume: &Volume, snapshot: Snapshot, purpose: Purpose) {
         self.report(&format!("{}: snapshot {}", volume.name, snapshot.id.get(..8).unwrap_or_default()));
         let snapshot = Snapshot { disk: Some(disk_use(&volume.path, volume.left_out())), ..snapshot };
+        if self.restic.target == 0 {
+            self.progress.at_first_target.add_backup(&volume.name, snapshot.clone(), None);
+        }
         let is_skipped = self.settings.mode(&volume.name).is_skipped();
         let entry = self.state.entry(&volume.name);
         // A folder is smaller once a service binds a part of it.
@@ -352,7 +327,7 @@ impl Worker<'_> {
     }
 
     /// A restore warns if another image has written the files, because databases may not read them.
-    fn tags(&self, volume: &Volume) -> Vec<String> {
+    pub(super) fn tags(&self, volume: &Volume) -> Vec<String> {
         let newest = volume.writers().next().or(volume.users.first());
         let image = newest.map(|user| format!("{IMAGE_TAG}{}", user.image));
         let generation = self.state.volumes.get(&volume.name).map_or(0, |entry| entry.generation);
@@ -361,6 +336,7 @@ impl Worker<'_> {
             .into_iter()
             .chain(copy)
             .chain(image)
+            .chain(matches!(self.job, Job::BeforeUpdate(..)).then(|| UPDATE_TAG.to_owned()))
             .collect()
     }
 
@@ -387,57 +363,4 @@ fn with_all_below(names: &[String], volumes: &[Volume]) -> Vec<String> {
         all.extend(if meant.is_empty() { vec![name.clone()] } else { meant });
     }
     all
-}
-
-/// Whether the containers of a volume in the engine's list may write to `own`.
-fn has_users_of(own: &Volume, listed: &Volume) -> bool {
-    let is_above = own.left_out.is_some() && is_folder(&listed.name) && own.path.starts_with(&listed.path);
-    own.name == listed.name || is_above
-}
-
-/// Whether the same containers had the volumes at both looks, and all that could write were frozen.
-fn was_at_rest(before: &[Volume], after: &[Volume]) -> bool {
-    let is_frozen = |volume: &Volume| volume.writers().all(|writer| writer.is_paused);
-    let is_same = |(one, other): (&Volume, &Volume)| {
-        one.writers().eq(other.writers())
-            && other
-                .users
-                .iter()
-                .all(|user| !user.writes || one.users.iter().any(|known| known.id == user.id))
-    };
-    before.iter().all(is_frozen) && before.iter().zip(after).all(is_same)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::volume::Container;
-    use super::*;
-
-    fn used_by(users: &[(&str, &str)]) -> [Volume; 1] {
-        let user = |(id, state): &(&str, &str)| Container {
-            id: (*id).to_owned(),
-            is_alive: *state != "exited",
-            is_paused: *state == "paused",
-            writes: true,
-            ..Container::default()
-        };
-        [Volume { users: users.iter().map(user).collect(), ..Volume::default() }]
-    }
-
-    #[test]
-    fn a_pass_only_counts_if_no_container_has_run() {
-        let frozen = used_by(&[("a", "paused"), ("old", "exited")]);
-        for (after, counts) in [
-            (&[("a", "paused"), ("old", "exited")][..], true),
-            (&[("a", "paused")], true),
-            (&[("a", "running")], false),
-            (&[("a", "exited")], false),
-            (&[("a", "paused"), ("b", "running")], false),
-            (&[("a", "paused"), ("b", "exited")], false),
-        ] {
-            assert_eq!(was_at_rest(&frozen, &used_by(after)), counts, "{after:?}");
-        }
-        let running = used_by(&[("a", "running")]);
-        assert!(!was_at_rest(&running, &running));
-    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use skep_docker::{Container, Exec, Info, Member, id, request};
@@ -13,6 +13,7 @@ use crate::host::http::{self, SOCKET};
 use crate::host::{Fault, Host, last_lines};
 use crate::mask::masked_output;
 
+const QUICK: Duration = Duration::from_secs(4);
 const LIMIT: Duration = Duration::from_secs(120);
 /// The limit for a dump, and for the removal of a large volume.
 const LONG: Duration = Duration::from_secs(6 * 3600);
@@ -34,6 +35,18 @@ impl LocalEngine<'_> {
     /// The nodes of the swarm. Fails unless this is a manager with a leader.
     pub(super) fn members(self) -> Result<Vec<Member>, Fault> {
         Ok(Member::all(&self.get("/nodes")?).collect())
+    }
+
+    /// Those of these images that it has. The status waits for this, so an engine that hangs is asked only once.
+    pub(super) fn images_among<'n>(self, names: impl Iterator<Item = &'n String>) -> Vec<String> {
+        let begun = Instant::now();
+        let has = |name: &&String| {
+            let is_plain = name.chars().all(|sign| sign.is_ascii_alphanumeric() || "-_.:/@[]".contains(sign));
+            is_plain
+                && begun.elapsed() < QUICK
+                && self.send(&format!("GET /images/{name}/json"), "", QUICK).is_ok()
+        };
+        names.filter(has).cloned().collect()
     }
 
     /// A running container of a service.

@@ -76,6 +76,25 @@ pub(super) fn has_changed_since(path: &Path, time: u64) -> bool {
         .map_or_else(|error| error.kind() == ErrorKind::NotFound, |file| file.ctime().unsigned_abs() >= time)
 }
 
+/// Whether that holds for a folder or for anything in it, outside of these relative paths.
+pub(super) fn has_changes_since(folder: &Path, left_out: &[PathBuf], time: u64) -> bool {
+    let Ok(real) = folder.canonicalize() else { return true };
+    let left_out: Vec<_> = left_out.iter().map(|inner| real.join(inner)).collect();
+    let mut open = vec![real];
+    while let Some(path) = open.pop() {
+        let Ok(file) = path.symlink_metadata() else { return true };
+        if file.ctime().unsigned_abs() >= time {
+            return true;
+        }
+        if file.is_dir() {
+            open.extend(
+                entries(&path).into_iter().filter(|one| !is_set_aside(one) && !left_out.contains(one)),
+            );
+        }
+    }
+    false
+}
+
 /// Makes a folder and those above it, so that containers can enter them. Jobs have the mask 077.
 pub(super) fn make_folders(folder: &Path) -> Result<(), Fault> {
     let missing: Vec<_> = folder.ancestors().take_while(|one| !one.exists()).collect();

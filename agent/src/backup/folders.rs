@@ -65,6 +65,11 @@ pub fn rule_for<'r, R>(rules: &'r std::collections::BTreeMap<String, R>, name: &
         .find_map(|path| rules.get(path.to_str()?))
 }
 
+/// The seconds between two copies of a volume. None unless its rule has [`every`](super::Settings::every).
+pub fn interval_for(every: &std::collections::BTreeMap<String, u64>, name: &str) -> Option<u64> {
+    rule_for(every, name).copied().filter(|seconds| *seconds > 0)
+}
+
 /// Whether other machines may have the same files in a file system of this type.
 pub fn is_remote(file_system: &str) -> bool {
     ["nfs", "cifs", "smb", "ceph", "9p", "virtiofs", "fuse.gluster", "fuse.ceph", "fuse.sshfs", "fuse.rclone"]

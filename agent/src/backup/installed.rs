@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::files::count_files;
 use super::folders::{is_folder, is_remote};
+use super::peers::Peer;
 use super::places::{PROGRAM, SERVICE, SETTINGS, TIMER};
+use super::standby::Readiness;
 use super::{Settings, State};
 use crate::host::{Host, mounts, text};
 use crate::resource::file::sha256;
@@ -16,6 +18,7 @@ const ENABLED: [&str; 2] = [
     "/etc/systemd/system/timers.target.wants/skep-backup.timer",
     "/etc/systemd/system/timers.target.wants/skep-backup-again.timer",
 ];
+const FREQUENT_ENABLED: &str = "/etc/systemd/system/timers.target.wants/skep-backup-frequent.timer";
 
 /// The backups of a node. This contains no secret.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +36,12 @@ pub struct Installed {
     /// Those for the targets after the first one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub further: Vec<State>,
+    /// All nodes as its settings have them, if a target is `nodes`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub peers: Vec<Peer>,
+    /// None unless a rule has `every`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Readiness>,
 }
 
 impl Installed {
@@ -50,13 +59,17 @@ impl Installed {
             })
         };
         let has_password = host.path(SETTINGS).join("password").is_file();
+        let first = state(0);
         Some(Self {
+            readiness: Readiness::read(host, &settings, &first),
+            peers: settings.peers,
             sum: Self::sum_of([&settings_text, &service, &timer]),
             secrets: if has_password { settings.secrets } else { String::new() },
             is_current: ENABLED.iter().all(|link| host.path(link).exists() == settings.is_scheduled)
+                && host.path(FREQUENT_ENABLED).exists() != settings.every.is_empty()
                 && host.is_this_program(PROGRAM),
             is_scheduled: settings.is_scheduled,
-            state: state(0),
+            state: first,
             further: (1..=settings.further.len()).map(state).collect(),
         })
     }
@@ -77,12 +90,17 @@ pub(crate) fn folders_with_files(host: &Host) -> Vec<String> {
     let Ok(settings) = Settings::read(host, SETTINGS) else { return Vec::new() };
     let state = State::read(host, 0).ok().flatten().unwrap_or_default();
     let table: Vec<_> = mounts::rows(&text(host, "/proc/self/mountinfo")).collect();
-    // A file server may hang when it is asked.
-    let is_local = |name: &&String| {
-        mounts::covering(&table, name.as_ref())
-            .is_none_or(|row| !is_remote(&row.info.fstype) && row.info.fstype != "autofs")
-    };
     let names: BTreeSet<_> = settings.volumes.keys().chain(state.volumes.keys()).collect();
     let copied = names.into_iter().filter(|name| is_folder(name) && !settings.mode(name).is_skipped());
-    copied.filter(is_local).filter(|name| count_files(&host.path(name), 1) > 0).cloned().collect()
+    copied
+        .filter(|name| is_local(&table, name))
+        .filter(|name| count_files(&host.path(name), 1) > 0)
+        .cloned()
+        .collect()
+}
+
+/// Whether a path is on a disk of this host. A file server may hang when it is asked.
+pub(super) fn is_local(table: &[mounts::Row], path: &str) -> bool {
+    mounts::covering(table, path.as_ref())
+        .is_none_or(|row| !is_remote(&row.info.fstype) && row.info.fstype != "autofs")
 }

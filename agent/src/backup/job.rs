@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::engine::LocalEngine;
 use super::owner::Owner;
-use super::places::{AGAIN, JOBS, NIGHTLY, SETTINGS, SWARM_FILE, SWARM_TAG};
+use super::places::{AGAIN, FREQUENT, JOBS, NIGHTLY, SETTINGS, SWARM_FILE, SWARM_TAG};
 use super::restic::{LONG, Pass, Restic};
 use super::{Night, Settings, State, freeze, now, open, swap};
 use crate::host::{Fault, Host};
@@ -54,6 +54,10 @@ pub enum Job {
     Retire(String),
     /// Opens the node's repositories to it again.
     Claim,
+    /// Copies those volumes with `every` that are due.
+    Frequent,
+    /// Before this service loses this image, copies those of these volumes that get backups.
+    BeforeUpdate(String, String, Vec<String>),
 }
 
 /// What a repair does with incomplete backups of a volume that it cannot copy again.
@@ -101,10 +105,21 @@ pub(super) struct Worker<'h> {
     pub(super) settings: &'h Settings,
     pub(super) id: &'h str,
     pub(super) state: State,
-    /// The volumes whose `before` command has run in this job.
-    pub(super) dumped: BTreeSet<String>,
+    pub(super) job: &'h Job,
+    pub(super) progress: Progress,
     /// Volumes with a backup from this time on are not copied again.
     pub(super) done_since: u64,
+}
+
+/// What a job has done for the targets so far.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// The volumes whose `before` command has run.
+    pub(super) dumped: BTreeSet<String>,
+    /// The volumes with `every` that have their turn.
+    pub(super) due: Vec<String>,
+    /// Only the backups that this job has made there.
+    pub(super) at_first_target: State,
 }
 
 /// Does the job with this ID.
@@ -125,6 +140,7 @@ pub(super) fn noted(host: &Host, id: &str, done: Result<(), Fault>) -> Result<()
 /// Cleans up after a job, however it ended. systemd runs this once all processes of the job are gone.
 pub(super) fn end(host: &Host, id: &str) -> Result<(), Fault> {
     freeze::thaw_after_kill(LocalEngine(host), &file(host, id, freeze::LIST))?;
+    let _ = fs::remove_file(file(host, id, "ssh"));
     // While the next job runs, the state is its own.
     let lock = lock_file(host)?;
     if fs::remove_file(file(host, id, "copies")).is_ok()
@@ -142,12 +158,15 @@ fn work(host: &Host, id: &str) -> Result<(), Fault> {
     let _lock = lock(host, &|text| report(host, id, text))?;
     let job = match fs::read(file(host, id, "json")) {
         _ if [NIGHTLY, AGAIN].contains(&id) => Job::Backup(Vec::new(), Purpose::Usual),
+        _ if id == FREQUENT => Job::Frequent,
         read => serde_json::from_slice(&read.unwrap_or_default()).map_err(|error| Fault::new(id, error))?,
     };
     let engine = LocalEngine(host);
     freeze::thaw_leftovers(engine)?;
-    let first = Restic::of(host, SETTINGS)?;
-    let (mut done, mut dumped, mut decided) = (Ok(()), BTreeSet::new(), None);
+    let first = Restic { shared_login: Some(file(host, id, "ssh")), ..Restic::of(host, SETTINGS)? };
+    let mut done = Ok(());
+    let mut progress = Progress::default();
+    let mut decided = None;
     for target in 0..=if job.is_for_all_targets() { first.settings.further.len() } else { 0 } {
         let (restic, mut state) = (&first.at(target), State::required(host, target)?);
         if state.repository != first.settings.repository(&restic.own()) {
@@ -156,12 +175,21 @@ fn work(host: &Host, id: &str) -> Result<(), Fault> {
         state.machine.clone_from(&first.machine);
         decided.iter().for_each(|first| state.follow(first));
         decided.get_or_insert_with(|| state.clone());
-        let mut worker =
-            Worker { host, engine, restic, settings: &restic.settings, id, state, dumped, done_since: 0 };
+        let mut worker = Worker {
+            host,
+            engine,
+            restic,
+            settings: &restic.settings,
+            id,
+            state,
+            job: &job,
+            progress,
+            done_since: 0,
+        };
         if worker.begin_night()? {
-            done = done.and(worker.work(&job));
+            done = done.and(worker.work());
         }
-        dumped = worker.dumped;
+        progress = worker.progress;
     }
     done
 }
@@ -172,6 +200,7 @@ impl Job {
         matches!(
             self,
             Self::Backup(_, Purpose::Usual | Purpose::Forced | Purpose::Arrived)
+                | Self::Frequent
                 | Self::Check
                 | Self::Repair(_)
                 | Self::KeepSwarm
@@ -194,8 +223,10 @@ impl Worker<'_> {
         self.state.write(self.host).map(|()| true)
     }
 
-    fn work(&mut self, job: &Job) -> Result<(), Fault> {
-        match job {
+    fn work(&mut self) -> Result<(), Fault> {
+        match self.job {
+            Job::Frequent => self.copy_frequent(),
+            Job::BeforeUpdate(_, _, volumes) => self.back_up_before_update(volumes),
             Job::Backup(volumes, purpose) => {
                 // If this file outlives the job, the job was killed.
                 let _ = fs::write(file(self.host, self.id, "copies"), "");

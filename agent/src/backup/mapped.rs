@@ -18,7 +18,7 @@ use super::volume::Volume;
 /// Volumes that had no unwritten page at some time.
 pub(super) struct Flushed<'v> {
     volumes: &'v [&'v Volume],
-    time: u64,
+    pub(super) time: u64,
 }
 
 impl<'v> Flushed<'v> {

@@ -3,6 +3,7 @@
 use super::engine::LocalEngine;
 use super::job::Worker;
 use super::owner::Owner;
+use super::peers::Peer;
 use super::places::{SETTINGS, STATE_TAG};
 use super::restic::Restic;
 use super::{Settings, State, disk, job, now};
@@ -25,8 +26,10 @@ pub(super) fn open(restic: &Restic<'_>) -> Result<(), Fault> {
             own.repository == settings.repository(&restic.own()) && !own.is_lost && !own.is_replaced
         })
     };
+    let holder =
+        |settings: &Settings| Peer::holder_of(&settings.peers, &settings.node).map(|peer| peer.key.clone());
     // A new time or a new skep must not depend on a NAS that sleeps.
-    if old.secrets == settings.secrets && targets.iter().all(is_known) {
+    if old.secrets == settings.secrets && holder(&old) == holder(settings) && targets.iter().all(is_known) {
         return Ok(());
     }
     let _lock = job::lock(host, &|text| println!("{text}"))?;

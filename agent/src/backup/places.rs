@@ -12,6 +12,8 @@ pub const SERVICE: &str = "/etc/systemd/system/skep-backup@.service";
 pub const TIMER: &str = "/etc/systemd/system/skep-backup.timer";
 /// The timer that tries a failed night again.
 pub const AGAIN_TIMER: &str = "/etc/systemd/system/skep-backup-again.timer";
+/// The timer of the volumes with `every`.
+pub const FREQUENT_TIMER: &str = "/etc/systemd/system/skep-backup-frequent.timer";
 /// The folder with the [`STATE_FILE`] and the host key of an SFTP server.
 pub const STATE: &str = "/var/lib/skep/backup";
 /// The name of the file with the [`State`](super::State), on the node and in its repository.
@@ -24,6 +26,8 @@ pub const JOBS: &str = "/run/skep-backup";
 pub const NIGHTLY: &str = "nightly";
 /// The job that repeats what has failed in the last night. It needs no file either.
 pub(super) const AGAIN: &str = "again";
+/// The job of the [`FREQUENT_TIMER`].
+pub(super) const FREQUENT: &str = "frequent";
 /// The name of the encrypted backup of the swarm, in [`JOBS`] and in a repository.
 pub const SWARM_FILE: &str = "swarm.age";
 
@@ -31,6 +35,8 @@ pub const SWARM_FILE: &str = "swarm.age";
 pub const STATE_TAG: &str = "state";
 /// The tag of the snapshots with a backup of the swarm.
 pub const SWARM_TAG: &str = "swarm";
+/// The tag of the snapshots from before an update. `keep` does not apply to them.
+pub(super) const UPDATE_TAG: &str = "before-update";
 /// This and an image are a tag: the image of a container that used the volume.
 pub const IMAGE_TAG: &str = "image=";
 

@@ -92,7 +92,8 @@ impl Worker<'_> {
     /// Moves a pack into [`DAMAGED`], or deletes it from a bucket. restic before 0.17 has no command for that.
     fn take_out(&self, pack: &str) -> Result<(), Fault> {
         self.report(&format!("taking out the damaged pack {pack:.8}"));
-        let (repository, from) = (&self.state.repository, format!("data/{pack:.2}/{pack}"));
+        let repository = &self.restic.address(&self.restic.own());
+        let from = format!("data/{pack:.2}/{pack}");
         let ended = if let Some(address) = repository.strip_prefix("s3:") {
             self.restic.ask_bucket("DELETE", &format!("{address}/{from}"))
         } else if repository.starts_with('/') {

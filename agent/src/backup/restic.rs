@@ -1,22 +1,21 @@
 //! Runs restic. Everything works with version 0.14, which Debian 12 has.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::cause::{is_final, stays_full};
+use super::cause::{holder_fault, is_final, stays_full};
 use super::files::{has_changed_since, has_files_outside};
 use super::folders::is_remote;
 use super::owner::{Owner, Tagged};
 use super::places::{
-    CACHE, JOBS, MACHINE_FILE, MACHINE_TAG, STATE, STATE_FILE, STATE_TAG, credentials_file, repository_name,
-    repository_parts, state_file,
+    CACHE, JOBS, MACHINE_FILE, MACHINE_TAG, STATE, STATE_FILE, STATE_TAG, repository_name, state_file,
 };
 use super::restic_output::{cause, is_absence, minor_version, only_vanished, summary};
 use super::volume::{REPLACED, STAGED, Volume};
-use super::{Settings, Snapshot, State, Target, now};
+use super::{Settings, Snapshot, State, now, relay};
 use crate::host::{Command, CommandOutput, Fault, Host, http, mounts, text};
 use crate::resource::file::sha256;
 
@@ -48,11 +47,19 @@ pub(super) struct Restic<'h> {
     pub(super) host: &'h Host,
     pub(super) settings: Settings,
     /// The folder with the settings.
-    folder: &'static str,
+    pub(super) folder: &'static str,
     /// The number of the target that it writes to.
     pub(super) target: usize,
     /// The ID of this machine.
     pub(super) machine: String,
+    /// The name of this node, also while it writes as another one.
+    pub(super) this_node: String,
+    /// The socket through which the commands of a job share one login to the node's holder.
+    pub(super) shared_login: Option<PathBuf>,
+    /// The pipe that a backup [waits for](super::head_start).
+    pub(super) waits_for: Option<PathBuf>,
+    /// The room that a backup needs on a holder. None if it may use the holder's reserve.
+    pub(super) needed_room: Option<u64>,
 }
 
 impl<'h> Restic<'h> {
@@ -68,7 +75,19 @@ impl<'h> Restic<'h> {
             machine = sha256(text(host, "/proc/sys/kernel/random/boot_id").as_bytes())[..16].to_owned();
             host.write_private(file.as_ref(), machine.as_bytes())?;
         }
-        Ok(Self { host, settings, folder, target: 0, machine })
+        settings.peers.iter().try_for_each(|peer| peer.write_known_hosts(host))?;
+        let this_node = settings.node.clone();
+        Ok(Self {
+            host,
+            settings,
+            folder,
+            target: 0,
+            machine,
+            this_node,
+            shared_login: None,
+            waits_for: None,
+            needed_room: None,
+        })
     }
 
     /// The same for the repository of another node.
@@ -86,50 +105,28 @@ impl<'h> Restic<'h> {
         repository_name(&self.settings.node, self.target)
     }
 
-    /// The target of a repository, and the path of the file with the login.
-    pub(super) fn target_of(&self, repository: &str) -> (Target, String) {
-        let number = repository_parts(repository).1;
-        let target = self.settings.targets().into_iter().nth(number).unwrap_or_default();
-        (target, format!("{}/{}", self.folder, credentials_file(number)))
-    }
-
-    /// The options of `ssh` and `sftp` for a target with this file of credentials.
-    pub(super) fn ssh_options(&self, credentials: &str) -> String {
-        let has_key = !text(self.host, credentials).is_empty();
-        let key = if has_key { format!(" -oIdentitiesOnly=yes -i {credentials}") } else { String::new() };
-        format!(
-            "-oBatchMode=yes -oConnectTimeout=20 -oServerAliveInterval=15 -oServerAliveCountMax=8 \
-             -oStrictHostKeyChecking=accept-new -oLogLevel=ERROR -oUserKnownHostsFile={STATE}/known_hosts{key}"
-        )
-    }
-
     /// The number after `0.` in its version. None from version 1 on.
     pub(super) fn version(&self) -> Result<Option<u32>, Fault> {
         Ok(minor_version(&self.host.run("restic", &["version"])?.stdout))
     }
 
-    /// The options that all commands need for the repository of a node. Secrets are in files.
-    fn options(&self, node: &str) -> Vec<String> {
-        let Self { settings, folder, .. } = self;
-        let mut options = vec![
-            format!("--repo={}", settings.repository(node)),
-            format!("--password-file={folder}/password"),
-            format!("--cache-dir={CACHE}"),
-        ];
-        let (target, credentials) = self.target_of(node);
-        let login = text(self.host, &credentials);
-        options.extend(
-            login
-                .lines()
-                .find_map(|line| Some(format!("--option=s3.region={}", line.strip_prefix("region = ")?))),
-        );
-        if !target.server.is_empty() {
-            options.push(format!(
-                "--option=sftp.command=ssh {} {} -s sftp",
-                self.ssh_options(&credentials),
-                target.server
-            ));
-        }
+    /// The options that a command needs for the repository of a node.
+    fn options(&self, node: &str, arguments: &[&str]) -> Vec<String> {
+        let address =
+            if arguments.contains(&"--no-lock") { self.address_to_read(node) } else { self.address(node) };
+        let mut options = vec![format!("--repo={address}")];
+        options.extend(self.general_options(node));
+        options.extend(self.sftp_command(node).map(|command| format!("--option=sftp.command={command}")));
+        options
+    }
+
+    /// Those that are not about its address. Secrets are in files.
+    pub(super) fn general_options(&self, node: &str) -> Vec<String> {
+        let mut options =
+            vec![format!("--password-file={}/password", self.folder), format!("--cache-dir={CACHE}")];
+        let login = text(self.host, &self.target_of(node).1);
+        let region = login.lines().find_map(|line| line.strip_prefix("region = "));
+        options.extend(region.map(|region| format!("--option=s3.region={region}")));
         options
     }
 
@@ -145,7 +142,11 @@ impl<'h> Restic<'h> {
     }
 
     fn command(&self, node: &str, arguments: &[&str], limit: Duration) -> Command<'h> {
-        let command = self.host.command("restic").args(self.options(node)).args(arguments).limit(limit);
+        self.bare_command(node).args(self.options(node, arguments)).args(arguments).limit(limit)
+    }
+
+    pub(super) fn bare_command(&self, node: &str) -> Command<'h> {
+        let command = self.host.command("restic").until(relay::has_ended);
         self.environment(node).into_iter().fold(command, |command, (name, value)| command.env(name, value))
     }
 
@@ -178,7 +179,10 @@ impl<'h> Restic<'h> {
     }
 
     fn fault(&self, node: &str, cause: &str) -> Fault {
-        super::restic_fault(self.settings.repository(node), cause)
+        match self.holder(node) {
+            Some(holder) => holder_fault(&holder.name, cause),
+            None => super::restic_fault(self.settings.repository(node), cause),
+        }
     }
 
     /// Whether a node has a repository. Fails if the target cannot be reached, or refuses the password.
@@ -195,9 +199,10 @@ impl<'h> Restic<'h> {
 
     fn try_read(&self, node: &str, arguments: &[&str], limit: Duration) -> Result<Option<String>, Fault> {
         self.is_on_node(node)?;
-        match self
-            .succeeded(node, self.command(node, arguments, limit).args(["--no-lock"]).until(is_final).run())
-        {
+        match self.succeeded(
+            node,
+            self.command(node, &[arguments, &["--no-lock"]].concat(), limit).until(is_final).run(),
+        ) {
             Err(fault) if is_absence(&fault.cause) => Ok(None),
             read => read.map(Some),
         }
@@ -211,7 +216,7 @@ impl<'h> Restic<'h> {
         if target.as_os_str().is_empty() {
             return Err(Fault::new(node, "this node has no such target").help("run `skep up`"));
         } else if !target.is_absolute() {
-            return Ok(false);
+            return Ok(self.holder(node).is_some_and(|holder| holder.name == self.this_node));
         }
         // A look at the path follows links, and starts an automount.
         let real = target.ancestors().find_map(|folder| self.host.path(folder).canonicalize().ok());
@@ -271,10 +276,16 @@ impl<'h> Restic<'h> {
         ];
         let command =
             self.command(node, &arguments, limit).args((pass == Pass::Everything).then_some("--force"));
+        let command = command
+            .args(self.waits_for.iter().map(|pipe| format!("--exclude-file={}", pipe.display())))
+            .env(relay::NEEDED, self.needed_room.map(|bytes| bytes.to_string()).unwrap_or_default());
         let left_out =
             volume.left_out().iter().map(|inner| format!("--exclude={}", escaped(&real.join(inner))));
         let command = command.args(left_out).args(["--", &name.to_string_lossy()]).folder(folder);
-        let output = command.until(stays_full).run().map_err(|fault| self.fault(node, &fault.cause))?;
+        let output = command
+            .until(|errors| stays_full(errors) || relay::has_ended(errors))
+            .run()
+            .map_err(|fault| self.fault(node, &fault.cause))?;
         let Some(snapshot) = summary(&output.stdout) else { return Err(self.fault(node, &cause(&output))) };
         let is_whole = match pass {
             _ if output.status != INCOMPLETE => output.success(),
@@ -332,8 +343,9 @@ impl<'h> Restic<'h> {
     /// Writes the state to the node and to its repository.
     pub(super) fn store_state(&self, state: &State) -> Result<(), Fault> {
         state.write(self.host)?;
-        self.backup(Path::new(&state_file(state.target)), &[STATE_TAG.to_owned()], Pass::AtRest, LONG)
-            .map(drop)
+        self.backup(Path::new(&state_file(state.target)), &[STATE_TAG.to_owned()], Pass::AtRest, LONG)?;
+        self.leave_note(state)?;
+        if self.settings.every.is_empty() { Ok(()) } else { state.note_as_stored(self.host) }
     }
 
     /// Stores a state with this tag, and leaves that on the node as it is.
@@ -350,7 +362,7 @@ impl<'h> Restic<'h> {
         let mut restic = std::process::Command::new("restic");
         Err(Fault::new(
             "restic",
-            restic.args(self.options(node)).args(arguments).envs(self.environment(node)).exec(),
+            restic.args(self.options(node, arguments)).args(arguments).envs(self.environment(node)).exec(),
         ))
     }
 }
@@ -379,8 +391,12 @@ mod tests {
             folder: "/settings",
             target: 0,
             machine: String::new(),
+            this_node: String::new(),
+            shared_login: None,
+            waits_for: None,
+            needed_room: None,
         };
-        let given = format!("{:?} {:?}", restic.options("n1"), restic.environment("n1"));
+        let given = format!("{:?} {:?}", restic.options("n1", &[]), restic.environment("n1"));
         assert!(
             ["--cache-dir=", "s3.region=garage", "asyncpreemptoff=1"].iter().all(|it| given.contains(it))
         );

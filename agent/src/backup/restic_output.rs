@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::{Snapshot, now};
+use super::{Snapshot, now, relay};
 use crate::host::{CommandOutput, http, last_lines};
 
 /// The snapshot in the output of `backup --json`.
@@ -85,6 +85,10 @@ pub(super) fn cause(output: &CommandOutput) -> String {
 /// The cause in restic's standard error, as one line. restic prints each new try and a trace of its own functions, and
 /// from 0.18 on its last error as JSON.
 pub fn restic_cause(errors: &str) -> String {
+    // All that follows is about the lost session.
+    if let Some((_, cause)) = errors.lines().find_map(|line| line.split_once(relay::PREFIX)) {
+        return cause.trim_start_matches(": ").to_owned();
+    }
     let plain = |line: &str| {
         let json = http::json(line.as_bytes()).unwrap_or_default();
         json["message"].as_str().unwrap_or(line).to_owned()

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::folders::{is_folder, rule_for};
+use super::folders::{interval_for, is_folder, rule_for};
+use super::peers::Peer;
 use super::places::repository_parts;
 use crate::host::{Fault, Host};
 
@@ -39,6 +40,12 @@ pub struct Settings {
     /// The paths of `files` in chosen folders. skep places them before a new machine gets its backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub placed: Vec<PathBuf>,
+    /// All nodes, if a target is `nodes`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub peers: Vec<Peer>,
+    /// The seconds between two copies for each rule, or 0 for once a night. Empty if no rule has `every`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub every: BTreeMap<String, u64>,
 }
 
 /// A place with repositories.
@@ -82,6 +89,16 @@ impl Settings {
     /// How this volume is copied. A folder may be huge, so it is only copied if it has a rule.
     pub fn mode(&self, volume: &str) -> &Mode {
         rule_for(&self.volumes, volume).unwrap_or(if is_folder(volume) { &Mode::Skip } else { &Mode::Freeze })
+    }
+
+    pub(super) fn interval(&self, volume: &str) -> Option<u64> {
+        interval_for(&self.every, volume)
+    }
+
+    /// Whether further targets get their snapshots from the first one. Such copies share no data with snapshots that were made
+    /// directly, so a home without `every` and `nodes` is spared a second upload. restic has only one login for two buckets.
+    pub(super) fn copies_onward(&self) -> bool {
+        (!self.every.is_empty() || !self.peers.is_empty()) && !self.target.starts_with("s3:")
     }
 
     /// All targets, in the order of the inventory.

@@ -158,9 +158,26 @@ pub struct Snapshot {
     /// The [generation](Entry::generation) of its files.
     #[serde(default, skip_serializing_if = "is_default")]
     pub generation: u64,
+    /// It has all changes from before this time. 0 if that is not known.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub flushed: u64,
+    /// How long containers were frozen for it, in milliseconds.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub frozen: u64,
+    /// Whether `every` has caused it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_frequent: bool,
+    /// The service whose update has caused it, and the image that this service had.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub before_update: Option<(String, String)>,
 }
 
 impl Snapshot {
+    /// The image that a service had, if this was made before its update.
+    pub fn image_before_update(&self, service: &str) -> Option<&str> {
+        self.before_update.as_ref().filter(|(own, _)| own == service).map(|(_, image)| image.as_str())
+    }
+
     /// Whether it has less than a third of the bytes or files of an earlier one. Small volumes vary more than that.
     pub fn has_shrunk_from(&self, earlier: &Self) -> bool {
         (earlier.bytes >= 100 << 10 && self.bytes < earlier.bytes / 3)
@@ -203,6 +220,22 @@ impl State {
     pub(super) fn write(&self, host: &Host) -> Result<(), Fault> {
         let text = serde_json::to_vec(self).map_err(|error| Fault::new(STATE_FILE, error))?;
         host.write_private(Path::new(&state_file(self.target)), &text)
+    }
+
+    /// A restore after the node's loss reads the state in the repository. So a backup only counts once that has it.
+    pub(super) fn note_as_stored(&self, host: &Host) -> Result<(), Fault> {
+        let newest = self.volumes.values().flat_map(|entry| &entry.backup).map(|last| last.id.as_str());
+        host.write_private(self.stored_file().as_ref(), Vec::from_iter(newest).join("\n").as_bytes())
+    }
+
+    /// The newest backup of a volume that counts in that way.
+    pub(super) fn stored_backup(&self, host: &Host, volume: &str) -> Option<&Snapshot> {
+        let stored = crate::host::text(host, &self.stored_file());
+        self.volumes.get(volume)?.history.iter().rfind(|backup| stored.contains(&backup.id))
+    }
+
+    fn stored_file(&self) -> String {
+        format!("{}.stored", state_file(self.target))
     }
 
     pub(super) fn entry(&mut self, volume: &str) -> &mut Entry {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::files::entries;
+use super::peers::NODES;
 use super::places::JOBS;
 use super::restic::Restic;
 use crate::host::{CommandOutput, Fault, OWN_AUTHORITIES, text};
@@ -24,16 +25,16 @@ impl Restic<'_> {
                 self.ask_bucket("GET", &format!("{bucket}?delimiter=%2F&list-type=2&prefix={prefix}"))?,
             )?;
             list.split("<CommonPrefixes>").skip(1).filter_map(between_prefix_tags).collect()
+        } else if target == NODES {
+            self.settings.peers.iter().flat_map(|peer| peer.holds.clone()).collect()
         } else if target.starts_with('/') {
             entries(Path::new(&target)).iter().map(|path| path.display().to_string()).collect()
         } else {
             let list = ended(self.ask_server(&target, "ls -1")?)?;
             list.lines().filter(|line| !line.starts_with("sftp> ")).map(str::to_owned).collect()
         };
-        let is_node =
-            |name: &&str| name.chars().all(|sign| sign.is_ascii_alphanumeric() || "_.-".contains(sign));
         let names = paths.iter().filter_map(|path| path.trim().trim_end_matches('/').rsplit('/').next());
-        Ok(names.filter(|name| !name.is_empty()).filter(is_node).map(str::to_owned).collect())
+        Ok(names.filter(|name| is_node_name(name)).map(str::to_owned).collect())
     }
 
     /// Sends a request to a bucket of the target.
@@ -49,7 +50,7 @@ impl Restic<'_> {
 
     /// Runs commands of `sftp` in a folder at the target.
     pub(super) fn ask_server(&self, folder: &str, commands: &str) -> Result<CommandOutput, Fault> {
-        let (target, credentials) = self.target_of(&self.own());
+        let target = self.target_of(&self.own()).0;
         let folder = remote_folder(folder).replace('\\', r"\\").replace('"', "\\\"");
         let server = target.server.replace("-p ", "-oPort=");
         let (options, login) = server.rsplit_once(' ').unwrap_or(("", &server));
@@ -57,7 +58,7 @@ impl Restic<'_> {
             login.rsplit_once('@').map_or((String::new(), login), |(user, host)| (format!("{user}@"), host));
         let enter = if folder.is_empty() { String::new() } else { format!("cd \"{folder}\"\n") };
         self.with_script(&format!("{enter}{commands}\n"), |script| {
-            let words = format!("-b {script} {} {options} {user}[{host}]", self.ssh_options(&credentials));
+            let words = format!("-b {script} {} {options} {user}[{host}]", self.ssh_options(&self.own()));
             self.host.command("sftp").args(words.split_whitespace()).limit(LIMIT).run()
         })
     }
@@ -70,6 +71,10 @@ impl Restic<'_> {
         let _ = fs::remove_file(script);
         ended
     }
+}
+
+pub(super) fn is_node_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|sign| sign.is_ascii_alphanumeric() || "_.-".contains(sign))
 }
 
 /// The address of the bucket in `https://HOST/BUCKET/FOLDER`, and its folder as a part of a query.

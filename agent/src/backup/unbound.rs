@@ -47,6 +47,7 @@ impl<'a> Paths<'a> {
         foreign.extend(Vec::from_iter(foreign.iter().flat_map(|path| path.canonicalize())));
         foreign.extend(settings.shares.values().chain(&settings.placed).cloned());
         foreign.extend(targets_on_node(settings));
+        foreign.push(super::peers::folder(engine.0).into());
         Ok(Self {
             settings,
             state,

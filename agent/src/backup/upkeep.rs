@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use super::cause::is_damage;
 use super::files::count_files;
 use super::job::Worker;
-use super::now;
-use super::places::{STATE_TAG, SWARM_TAG, volume_tag};
+use super::owner::Tagged;
+use super::places::{STATE_TAG, SWARM_TAG, UPDATE_TAG, volume_tag};
 use super::restic_output::damaged_packs;
 use super::volume::STAGED;
+use super::{Job, now, thinning};
 use crate::host::Fault;
 
 /// The tag of first passes. Their files were read while they changed, so they are not backups.
@@ -23,19 +24,21 @@ const TRIAL: &str = "trial";
 const PARTS: u32 = 20;
 
 impl Worker<'_> {
-    /// Removes first passes. With `prune`, also removes the backups that are too old, and frees their space.
+    /// Removes first passes and surplus copies. With `prune`, also removes the backups that are too old, and frees their space.
     pub(super) fn tidy(&mut self, prune: bool) -> Result<(), Fault> {
         let Self { restic, settings, .. } = *self;
-        let (unfinished, kept): (Vec<_>, Vec<_>) =
-            restic.snapshots(&restic.own())?.into_iter().partition(|one| one.has(UNFINISHED));
+        let all = restic.snapshots(&restic.own())?;
+        let surplus = self.surplus(&all);
+        let goes = |one: &Tagged| one.has(UNFINISHED) || surplus.iter().any(|id| one.id.starts_with(id));
+        let (removed, kept): (Vec<_>, Vec<_>) = all.into_iter().partition(goes);
         for entry in self.state.volumes.values_mut() {
             entry
                 .history
                 .retain(|one| one.node.is_some() || kept.iter().any(|it| it.id.starts_with(&one.id)));
         }
         // Before 0.17, a restic that was ended at its limit leaves a lock.
-        if prune || !unfinished.is_empty() {
-            restic.forget(&Vec::from_iter(unfinished.into_iter().map(|one| one.id)))?;
+        if prune || !removed.is_empty() {
+            restic.forget(&Vec::from_iter(removed.into_iter().map(|one| one.id)))?;
         }
         // In a damaged repository, an old backup may be the only whole one.
         if !prune || self.state.damage.is_some() {
@@ -60,10 +63,27 @@ impl Worker<'_> {
         for tag in
             copied.map(|(name, _)| volume_tag(name)).chain(state.swarm.as_ref().map(|_| SWARM_TAG.into()))
         {
-            restic.run(&[&["forget", "--group-by=host", "--tag", &tag], &keep[..]].concat())?;
+            restic.run(
+                &[&["forget", "--group-by=host", "--keep-tag", UPDATE_TAG, "--tag", &tag], &keep[..]]
+                    .concat(),
+            )?;
         }
         restic.run(&["forget", "--group-by=host", "--tag", STATE_TAG, "--keep-last=3"])?;
         restic.run(&["prune", "--quiet"]).map(drop)
+    }
+
+    /// The IDs of what would pile up between two nights.
+    fn surplus(&self, all: &[Tagged]) -> Vec<String> {
+        if self.state.damage.is_some() {
+            return Vec::new();
+        }
+        let mut ids: Vec<_> =
+            self.state.volumes.values().flat_map(|entry| thinning::surplus(entry, now())).collect();
+        if *self.job == Job::Frequent {
+            let states = all.iter().filter(|one| one.has(STATE_TAG) && one.is_by(&self.restic.machine));
+            ids.extend(states.rev().skip(3).map(|one| one.id.clone()));
+        }
+        ids
     }
 
     /// Known damage stays until the user acts, so the timer does not read all data each night.

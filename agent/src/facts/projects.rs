@@ -40,6 +40,9 @@ pub struct ProjectContainer {
     pub service: String,
     /// Its state, as `docker ps` prints it.
     pub status: String,
+    /// Its image.
+    #[serde(default)]
+    pub image: String,
     /// Whether the container whose network it uses has started again since, and so has another network.
     pub is_cut_off: bool,
 }
@@ -84,6 +87,7 @@ impl ProjectContainer {
             project: project.to_owned(),
             service: service.to_owned(),
             status: container.status().to_owned(),
+            image: container.image().to_owned(),
             is_cut_off: false,
         })
     }

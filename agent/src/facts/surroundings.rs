@@ -10,6 +10,7 @@ use super::floating::Floating;
 use super::hardware::Hardware;
 use super::inspection::network::{Route, read_ipv4, resolvers};
 use super::projects::Projects;
+use crate::backup::peers::Holding;
 use crate::host::Host;
 
 /// The networks and name servers that a host reaches.
@@ -29,6 +30,9 @@ pub struct Surroundings {
     /// Its Compose projects. An audit has them here too.
     #[serde(skip_serializing_if = "Projects::is_empty")]
     pub projects: Projects,
+    /// The backups that it keeps for other nodes.
+    #[serde(skip_serializing_if = "Holding::is_empty")]
+    pub holding: Holding,
     /// Whether it has skep's firewall, and that does not run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub firewall_is_off: bool,

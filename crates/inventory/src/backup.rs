@@ -16,6 +16,7 @@ pub use secrets::s3_login;
 pub use secrets::{Secrets, UnreadSecret};
 pub use target::BackupTarget;
 
+use super::model::NodeName;
 use super::secret::Secret;
 use super::{Entries, SecretSource, Spot};
 
@@ -24,8 +25,8 @@ use super::{Entries, SecretSource, Spot};
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Backup")]
 pub struct BackupKeys {
-    /// The folder for the repositories: a mounted share such as `/mnt/nas/backup`, `sftp:me@nas.lan:/backup`, or
-    /// `s3:https://s3.lan/bucket`. With a list, each target gets all backups.
+    /// Where the repositories are: `nodes` for the other nodes, a mounted share such as `/mnt/nas/backup`,
+    /// `sftp:me@nas.lan:/backup`, or `s3:https://s3.lan/bucket`. With a list, each target gets all backups.
     #[schemars(required)]
     pub to: Option<Targets>,
     /// Where the password of the repositories comes from. Without it, the backups cannot be read.
@@ -34,6 +35,10 @@ pub struct BackupKeys {
     /// A file of your computer. For S3 it has the lines `AWS_ACCESS_KEY_ID=` and `AWS_SECRET_ACCESS_KEY=`. For SFTP it is
     /// a private key without a passphrase. Default for SFTP: the keys of root on each node.
     pub credentials: Option<Spot<PathBuf>>,
+    /// For `to: nodes`: the nodes that keep backups. Default: all.
+    pub holders: Option<Vec<Spot<String>>>,
+    /// For `to: nodes`: the folder in which they keep them. Default: `/var/backups/skep`.
+    pub folder: Option<Spot<String>>,
     /// The time of the day, in the time zone of each node, or `never`. Default: `"03:00"`.
     pub at: Option<Spot<String>>,
     /// How many backups of each volume stay. All backups of the last two days stay too.
@@ -98,9 +103,67 @@ pub enum VolumeRule {
         /// The service, such as `web_db`.
         service: String,
     },
+    /// It is also copied between the nights.
+    #[serde(untagged)]
+    Frequent(FrequentRule),
+}
+
+/// A rule with an interval.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FrequentRule {
+    /// The time between two copies, from `1m` to `24h`.
+    pub every: String,
+    /// Whether its containers keep running, as with the rule `live`. Default: false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub live: Option<bool>,
+    /// A shell command that writes a dump first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before: Option<String>,
+    /// The service in which that command runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
+}
+
+/// Where the target `nodes` has its repositories.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct OnNodes {
+    /// The nodes that may get some.
+    pub holders: Vec<NodeName>,
+    /// The folder on each of them.
+    pub folder: PathBuf,
 }
 
 impl VolumeRule {
+    /// The same rule without its interval. A checked inventory has only such rules.
+    pub(crate) fn nightly(&self) -> Self {
+        let Self::Frequent(FrequentRule { live, before, service, .. }) = self.clone() else {
+            return self.clone();
+        };
+        match before {
+            Some(before) => Self::dumped(before, service),
+            None if live == Some(true) => Self::Live,
+            None => Self::Freeze,
+        }
+    }
+
+    /// The inverse of [`Self::nightly`].
+    pub(crate) fn with_interval(&self, seconds: u64) -> Self {
+        Self::Frequent(FrequentRule {
+            every: format!("{}m", seconds / 60),
+            live: (*self == Self::Live).then_some(true),
+            before: self.dump().map(str::to_owned),
+            service: if let Self::BeforeIn { service, .. } = self { Some(service.clone()) } else { None },
+        })
+    }
+
+    fn dumped(before: String, service: Option<String>) -> Self {
+        match service {
+            Some(service) => Self::BeforeIn { before, service },
+            None => Self::Before(before),
+        }
+    }
+
     /// Whether the volume gets backups.
     pub fn is_copied(&self) -> bool {
         !matches!(self, Self::Skip | Self::Cache)
@@ -110,6 +173,7 @@ impl VolumeRule {
     pub fn dump(&self) -> Option<&str> {
         match self {
             Self::Before(command) | Self::BeforeIn { before: command, .. } => Some(command),
+            Self::Frequent(rule) => rule.before.as_deref(),
             _ => None,
         }
     }
@@ -148,6 +212,12 @@ pub struct Backup {
     /// The targets after the first one.
     #[serde(skip)]
     pub further: Vec<FurtherTarget>,
+    /// None unless a target is `nodes`.
+    #[serde(flatten)]
+    pub on_nodes: Option<OnNodes>,
+    /// The seconds between two copies, for the rules with `every`.
+    #[serde(skip)]
+    pub every: BTreeMap<String, u64>,
 }
 
 impl Backup {

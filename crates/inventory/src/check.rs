@@ -4,6 +4,7 @@
 //! resulting inventory may only be used if none of the problems is an error.
 
 mod backup;
+mod backup_holders;
 pub(super) mod clients;
 mod engine;
 mod engine_source;

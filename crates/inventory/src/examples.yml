@@ -28,10 +28,13 @@ Backup:
   credentials: s3.env
   keep: {daily: 7, weekly: 4}
   longest_freeze: 10m
+  folder: /mnt/disk/backups
+  holders: [n1, n2]
   password: {file: backup.password}
   to: /mnt/nas/backup
   volumes: {web_cache: cache, db_data: freeze}
 BackupTarget: {credentials: s3.env, to: /mnt/nas/backup}
+FrequentRule: {before: pg_dumpall -f /dumps/all.sql, every: 15m, live: true, service: web_db}
 Boot: {manage: true, reboot: auto}
 Disk: {format: ext4, id: usb-Samsung_T7_S5T1}
 Download: {sha256: 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08, url: "https://example.net/plugin"}

@@ -158,7 +158,11 @@ fn node(node: &Node, written: &file::NodeKeys, file: &File, hardware: &super::ha
 
 fn backup(backup: &super::backup::Backup) -> Yaml {
     let mut shown = Yaml::of(backup);
-    shown.set("volumes", without_secrets(&backup.volumes));
+    let mut rules = backup.volumes.clone();
+    for (name, seconds) in &backup.every {
+        rules.entry(name.clone()).and_modify(|rule| *rule = rule.with_interval(*seconds));
+    }
+    shown.set("volumes", without_secrets(&rules));
     if !backup.further.is_empty() {
         let target = |(to, login): (&BackupTarget, Option<&_>)| FurtherTarget {
             to: to.clone(),

@@ -12,6 +12,7 @@ pub mod disk;
 mod finding;
 mod finding_cause;
 pub mod floating;
+pub mod frequent_copies;
 pub mod hardware;
 pub mod health;
 mod holdings;

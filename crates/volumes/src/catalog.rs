@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::folders::{folder_name, is_folder, rule_for};
 use skep_agent::backup::lost::Held;
+use skep_agent::backup::peers::{Holding, NODES, Peer};
+use skep_agent::backup::standby::Readiness;
 use skep_agent::backup::volume::Volume;
-use skep_agent::backup::{Entry, Presence, Snapshot, State};
+use skep_agent::backup::{Entry, Installed, Presence, Snapshot, State};
 use skep_agent::facts::hardware::{DataDisk, DiskState};
 use skep_agent::facts::projects::Projects;
 use skep_agent::host::Fault;
@@ -26,7 +28,7 @@ use super::copies::{Measures, is_unique};
 pub const NO_BACKUP: &str = "the inventory has no `backup`, through which skep copies volumes";
 /// The help if the inventory has no `backup`.
 pub const ADD_BACKUP: &str =
-    "add `backup: {to: /mnt/nas/backup, password: {file: backup.password}}`, and run `skep up`";
+    "add `backup: {to: nodes, password: {file: backup.password}}`, and run `skep up`";
 
 /// The volumes of all nodes, their backups, and the services that use them.
 #[derive(Debug, Clone, Default)]
@@ -69,6 +71,10 @@ pub struct Catalog {
     pub lacks_folders: bool,
     /// The Compose projects of the hosts that were read.
     pub projects: BTreeMap<NodeName, Projects>,
+    /// What the nodes report if a rule has `every`.
+    pub readiness: BTreeMap<NodeName, Readiness>,
+    /// For each node whose holder answers: that holder, and the newest copies there.
+    pub on_holders: BTreeMap<NodeName, (NodeName, State)>,
 }
 
 /// How much of the target was read.
@@ -99,6 +105,10 @@ impl Catalog {
             Self { now, left: kept_labels::volumes(view), ..Self::of_inventory(view.inventory) };
         for (node, Host { facts, .. }) in view.hosts {
             catalog.projects.insert(node.clone(), facts.surroundings.projects.clone());
+            if let Some(has) = &facts.backup {
+                catalog.readiness.extend(has.readiness.clone().map(|own| (node.clone(), own)));
+                catalog.add_held(node, has, &facts.surroundings.holding);
+            }
             for (number, state) in facts.backup.iter().flat_map(|has| has.states()).enumerate() {
                 // The inventory of `skep serve` has no `backup`.
                 catalog.is_unwanted &= facts.usage.is_none();
@@ -122,6 +132,18 @@ impl Catalog {
             }));
         }
         catalog
+    }
+
+    fn add_held(&mut self, holder: &NodeName, has: &Installed, holding: &Holding) {
+        // Commands read the first target, and a holder that was off may have an outdated repository.
+        let is_first_target = has.state.repository.starts_with(NODES);
+        for note in &holding.repositories {
+            if is_first_target
+                && Peer::holder_of(&has.peers, &note.repository).is_some_and(|peer| peer.name == holder.0)
+            {
+                self.on_holders.insert(note.repository.as_str().into(), (holder.clone(), note.clone()));
+            }
+        }
     }
 
     /// What is known before any node was asked.

@@ -2,6 +2,7 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
+pub mod before_update;
 mod catalog;
 pub mod choice;
 pub mod copies;
@@ -21,8 +22,10 @@ pub mod restore;
 pub mod restored;
 pub mod rules;
 pub mod snapshots;
+pub mod standby;
 mod start;
 mod stopped_containers;
+pub mod take_over;
 #[cfg(test)]
 mod tests;
 pub mod vanished;

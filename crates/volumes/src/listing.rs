@@ -14,6 +14,7 @@ use skep_plan::cluster::volume_labels::Place;
 use skep_stack::pins;
 
 use super::copies::{is_unique, warning};
+use super::standby::{Prospect, Standby};
 use super::{Catalog, Repositories, Whereabouts};
 
 /// A volume of one node.
@@ -42,6 +43,9 @@ pub struct Row {
     /// For a volume with the option `bind`: its folder, which has a row of its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binds: Option<String>,
+    /// For a volume with `every` that a service follows: who can take it over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby: Option<Prospect>,
 }
 
 /// What a copy of a volume is.
@@ -83,6 +87,14 @@ pub fn rows(catalog: &Catalog) -> Vec<Row> {
     }
     // Nothing is left of a removed volume whose backups are gone.
     rows.retain(|row| row.state != RowState::Removed || !has_lost_its_backup(catalog, row));
+    for standby in Standby::all(catalog) {
+        for row in rows
+            .iter_mut()
+            .filter(|row| row.state == RowState::Current && standby.volumes.contains(&row.volume))
+        {
+            row.standby = Some(standby.prospect());
+        }
+    }
     rows.sort_by(|one, other| (&one.node, &one.volume).cmp(&(&other.node, &other.volume)));
     rows
 }
@@ -188,6 +200,7 @@ pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowSt
         is_skipped: entry.presence == Presence::Skipped
             || rule_for(&catalog.rules, volume).is_some_and(|rule| !rule.is_copied()),
         binds: catalog.volume(node, volume).and_then(|own| own.binds.clone()),
+        standby: None,
         failure: failure.map(|fault| fault.cause),
         unfinished: place.and_then(|place: Place| place.unfinished(volume)),
         current_on: if state == RowState::OldCopy { catalog.current(volume) } else { Vec::new() },

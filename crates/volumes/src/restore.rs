@@ -13,7 +13,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::backup::BackupAction;
-use skep_plan::plan::{PhaseName, Plan, Step};
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_stack::pins;
 
 pub use self::routes::routes;
@@ -93,6 +93,14 @@ pub fn part(catalog: &Catalog, (Route { volume, of, on }, snapshot): &Backup, pa
     let action =
         BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(catalog.now), path };
     Plan::of(PhaseName::Backup, vec![step(on, action)])
+}
+
+/// Whether a part copies a volume that an earlier part had to restore.
+pub fn backs_up_after(part: &Plan, earlier: &Plan) -> bool {
+    let is_restored = |name: &String| {
+        earlier.steps().any(|(_, step)| matches!(&step.action, Action::Backup(BackupAction::Swap { volume, .. }) if volume == name))
+    };
+    part.steps().all(|(_, step)| matches!(&step.action, Action::Backup(BackupAction::Copy { volumes, .. }) if volumes.iter().any(is_restored)))
 }
 
 type Backup = (Route, Listed);

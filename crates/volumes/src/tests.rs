@@ -6,6 +6,7 @@ mod lives;
 mod moves;
 mod old_labels;
 mod restores;
+mod standby;
 
 use serde_json::{Value, json};
 use skep_agent::backup::volume::{Container, Volume, VolumeKind};

@@ -48,7 +48,8 @@ impl Catalog {
                 )
             }
             Whereabouts::Away(node, None) => {
-                let lost = self.way_back(volume, Some(&node), &self.other_node(volume, Some(&node)));
+                let alone = || self.way_back(volume, Some(&node), &self.other_node(volume, Some(&node)));
+                let lost = self.way_to_take_over(&node, volume).unwrap_or_else(alone);
                 match self.member(&node) {
                     Some(_) => (
                         format!("{node}, which is down and has {volume}"),

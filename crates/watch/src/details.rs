@@ -49,6 +49,8 @@ pub struct ServiceDetails {
     pub image: String,
     /// The digest of a newer image with that tag, if one is known.
     pub newer_image: Option<String>,
+    /// Who can take it over, if its data have `every`: `n3, 40 s behind`.
+    pub standby: Option<String>,
 }
 
 /// The last change of a service.

@@ -4,6 +4,7 @@ mod data;
 mod nodes;
 mod projects;
 mod services;
+mod standby;
 
 use std::collections::BTreeMap;
 
@@ -23,7 +24,7 @@ use skep_stack::ledger::Ledger;
 use skep_stack::plan::of_stack;
 use skep_stack::troubles::Troubles;
 
-pub use {data::doubled, nodes::certificate, projects::project_services};
+pub use {data::doubled, nodes::certificate, projects::project_services, standby::standbys};
 
 use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
 
@@ -68,6 +69,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
         .extend(swarm.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
     problems.extend(services::of_serve(view, input.ledger, input.at));
     swarm.iter().for_each(|swarm| services::compare_with_commit(&mut problems, input.ledger, swarm));
+    swarm.iter().for_each(|swarm| standby::add(&mut problems, input, swarm));
     problems.extend(old_backup(view, input.at));
     problems.extend(floating(view, swarm));
     problems.extend(

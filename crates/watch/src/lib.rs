@@ -12,7 +12,7 @@ mod read_details;
 mod timeline;
 pub mod usage;
 
-pub use judge::{LookInput, backup, certificate, doubled, judge, project_services};
+pub use judge::{LookInput, backup, certificate, doubled, judge, project_services, standbys};
 pub use meter::Meter;
 pub use problem::{Busy, Look, Problem, ProblemKind, Subject};
 pub use read_details::{deployments, services, tasks};

@@ -52,7 +52,7 @@ pub fn services(
         let (image, digest) = tag_and_digest(service.spec().image());
         let newer_image =
             newest.get(&image).filter(|newest| digest.is_some_and(|own| own != **newest)).cloned();
-        (service.name().to_owned(), ServiceDetails { image, newer_image })
+        (service.name().to_owned(), ServiceDetails { image, newer_image, standby: None })
     };
     swarm.services.iter().map(details).collect()
 }

@@ -59,6 +59,8 @@ impl Catalog {
     fn of(catalog: skep_volumes::Catalog) -> Self {
         let skep_volumes::Catalog {
             projects: _,
+            readiness: _,
+            on_holders: _,
             swarm,
             layout,
             volumes,
@@ -123,6 +125,8 @@ impl Catalog {
         } = self.clone();
         skep_volumes::Catalog {
             projects: Default::default(),
+            readiness: Default::default(),
+            on_holders: Default::default(),
             swarm: (&swarm).into(),
             layout,
             volumes,

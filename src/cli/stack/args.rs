@@ -70,9 +70,15 @@ pub(in crate::cli) enum Stack {
     Restart(Services),
     /// Undo the last change of services
     #[command(
-        after_help = "Examples:\n  skep stack rollback web api\n  skep stack rollback web        all services that have an earlier version"
+        after_help = "Examples:\n  skep stack rollback web api\n  skep stack rollback web        all services that have an earlier version\n  skep stack rollback web db --data"
     )]
-    Rollback(Services),
+    Rollback {
+        #[command(flatten)]
+        chosen: Services,
+        /// Take image and data back to the backup that `skep serve` has made before its last update
+        #[arg(long, requires = "services")]
+        data: bool,
+    },
     /// Move tasks to nodes that have fewer, for example after a node was added
     #[command(
         after_help = "Restarts only services that are spread unevenly, and none with local volumes.\n\nExamples:\n  skep stack spread\n  skep stack spread web"
@@ -104,7 +110,7 @@ impl Stack {
         match self {
             Diff(_) | Config(_) | Check(_) | Import(_) | Ls(_) | Ps { .. } | Logs(_) => Scope::ReadOnly,
             Exec(_) | RecreateVolumes { .. } => Scope::Limited,
-            Deploy(_) | SwitchBack { .. } | Restart(_) | Rollback(_) | Spread { .. } | Rm { .. } => {
+            Deploy(_) | SwitchBack { .. } | Restart(_) | Rollback { .. } | Spread { .. } | Rm { .. } => {
                 Scope::AllNodes
             }
         }

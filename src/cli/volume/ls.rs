@@ -15,6 +15,7 @@ use skep_view::report::{Cell, Level, Table, Tone, finding};
 use skep_volumes::folders::{self, is_unchosen};
 use skep_volumes::listing::{Row, RowState, doubled, folders_without_backup, missed, rows};
 use skep_volumes::snapshots::Listed;
+use skep_volumes::standby::Standby;
 use skep_volumes::{Catalog, Repositories, vanished};
 
 use super::WhichBackup;
@@ -89,7 +90,7 @@ fn volumes(connections: Connections<'_>, catalog: &Catalog) {
 }
 
 fn table_of(rows: &[Row], connections: Connections<'_>, catalog: &Catalog) -> Table<'static> {
-    let mut table = Table::new(&["node", "volume", "service", "size>", "backup", "note"]);
+    let mut table = Table::new(&["node", "volume", "service", "size>", "backup", "standby", "note"]);
     for row in rows {
         let name =
             if row.state == RowState::Anonymous { shortened(&row.volume, 12) } else { row.volume.clone() };
@@ -99,7 +100,11 @@ fn table_of(rows: &[Row], connections: Connections<'_>, catalog: &Catalog) -> Ta
         table.row(
             [
                 &cells[..],
-                &[backup(row, catalog.now), note(row, connections.fleet.obstacles.get(&row.node), catalog)],
+                &[
+                    backup(row, catalog.now),
+                    standby(row),
+                    note(row, connections.fleet.obstacles.get(&row.node), catalog),
+                ],
             ]
             .concat(),
         );
@@ -136,6 +141,7 @@ fn print_warnings(connections: Connections<'_>, catalog: &Catalog) {
         .chain(folders_without_backup(catalog))
         .chain(vanished::warning(catalog))
         .chain(shrunk)
+        .chain(Standby::all(catalog).iter().filter_map(Standby::warning))
         .chain(lacking_targets(connections))
         .chain(folders::warning(specs, connections.run.inventory))
     {
@@ -179,6 +185,12 @@ fn backup(row: &Row, now: u64) -> Cell {
         (None, RowState::Current) => Cell::new("none", Tone::Warn),
         (None, _) => "".into(),
     }
+}
+
+fn standby(row: &Row) -> Cell {
+    let Some(prospect) = &row.standby else { return "".into() };
+    let is_ready = prospect.node.is_some() && prospect.behind.is_some();
+    Cell::new(prospect.to_string(), if is_ready { Tone::Good } else { Tone::Warn })
 }
 
 fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
@@ -262,7 +274,11 @@ async fn backups(
         rows.iter().any(|row| (&row.node, &*row.volume, row.state) == (node, volume, RowState::OldCopy))
     };
     let mut table = Table::new(&["time", "snapshot", "of", "size>", "files>", "image", "note"]);
+    let mut newest_generation = None;
     for (node, listed, has_shrunk) in &all {
+        // A node that has come back copies the files that it had.
+        newest_generation = newest_generation.max(listed.generation);
+        let is_outranked = listed.generation < newest_generation;
         let (Listed { id, time, image, .. }, (bytes, files)) = (listed, listed.contents.unzip());
         if printer.json() {
             printer.result(
@@ -280,7 +296,7 @@ async fn backups(
             Cell::new(
                 if *has_shrunk {
                     "much smaller than the one before"
-                } else if is_old(node) {
+                } else if is_old(node) || is_outranked {
                     "of a copy that is not in use"
                 } else {
                     ""

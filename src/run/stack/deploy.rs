@@ -11,6 +11,7 @@ use skep_exec::apply::stack::{self, Contents, Manager, Resolve};
 use skep_gate::deployment::{Deployment, DeploymentFacts};
 use skep_gate::{Allowed, Origin, StackChange, anonymous};
 use skep_inventory::model::NodeName;
+use skep_plan::plan::layout::Layout;
 use skep_stack::convert::{Service, Stack};
 
 use skep_stack::addresses;
@@ -24,11 +25,12 @@ use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
-use crate::run::options::Common;
+use crate::run::options::{Caller, Common};
 use crate::run::stack::compose::deploy::{Planner, ProjectWork};
 use crate::run::stack::compose::{self, select};
 use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::{folders, hosts, labels, plugins, project, served, switch};
+use crate::run::volume::{before_update, standby};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, execute, exit, gate, image, restoring};
 
@@ -298,6 +300,10 @@ async fn deploy_to_swarm(
     folders::make(flow.connections(), &shown.folders).await?;
     plugins::install(flow.connections(), manager, planned, logins).await?;
     let connections = flow.connections();
+    if flow.run.common.caller != Caller::User {
+        let precautions = before_update::of_change(change, before, &Layout::of(flow.run.inventory));
+        before_update::back_up(&connections, &precautions).await?;
+    }
     let executor = execute::executor(&connections, manager, change, how.limit);
     let deploy = Box::pin(executor.deploy(wanted, versions, contents, how.sends_logins.then_some(logins)));
     let went_well = switch::around(flow.connections(), manager, change, deploy).await?;
@@ -307,6 +313,7 @@ async fn deploy_to_swarm(
         stack::clean_as_planned(manager, shown, &observed).await;
         let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
         image::replaced::remove(flow.connections(), &updated, before, &observed).await;
+        Box::pin(standby::prepare(connections, manager)).await;
         warn_of_anonymous(flow.connections(), planned, &observed).await;
         let floating = flow.run.inventory.floating().iter().map(|one| one.socket()).collect();
         let each = of_stack(&observed.services, &wanted.name).map(|service| {

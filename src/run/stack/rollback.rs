@@ -12,6 +12,7 @@ use crate::run::stack::compose::commands;
 use crate::run::stack::compose::select::{Selection, refuse};
 use crate::run::stack::options::Services;
 use crate::run::stack::select;
+use crate::run::volume::standby;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, gate};
 
@@ -42,6 +43,9 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
         }
         None => false,
     };
+    if went_well {
+        Box::pin(standby::prepare(flow.connections(), &manager)).await;
+    }
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
 }
 

@@ -6,13 +6,13 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_backups::after_restore;
 use skep_plan::cluster::{Finding, Severity};
 use skep_plan::plan::Plan;
-use skep_volumes::restore::{self, Restore};
+use skep_volumes::restore::{self, Restore, Route};
 use skep_volumes::snapshots::{Listed, Moment};
 use skep_volumes::{Catalog, Repositories};
 
 use super::backups::{self, Backups};
 use super::catalog::{self, Sizes, Wanted};
-use super::{make, with_backups};
+use super::{make, standby, with_backups};
 use crate::run::Run;
 use crate::run::connections::Connections;
 use crate::run::execute;
@@ -51,25 +51,9 @@ pub(crate) async fn restore(
         volumes: wanted.volumes.iter().map(|name| catalog.data_name(name)).collect(),
         ..wanted.clone()
     };
-    let mut chosen = Vec::new();
     let mut backups = Backups::new(flow.connections(), &catalog, target);
-    let mut warnings = Vec::new();
-    let is_plain = selection.target.is_none() && selection.moment.is_none() && wanted.of.is_none();
-    for route in restore::routes(&catalog, wanted) {
-        let newer =
-            route.as_ref().ok().filter(|_| is_plain).and_then(|it| catalog.newer_at_other_target(&it.volume));
-        let route = match newer {
-            Some((_, newer)) if newer.severity == Severity::Error => Err(newer),
-            newer => route.inspect(|_| warnings.extend(newer.map(|(_, newer)| newer))),
-        };
-        chosen.push(match route {
-            Ok(route) => backups
-                .choose(&route, selection.moment.as_ref(), wanted.of.is_some())
-                .await
-                .map(|listed| (route, listed)),
-            Err(refusal) => Err(refusal),
-        });
-    }
+    let (chosen, warnings) =
+        choose(&mut backups, &catalog, restore::routes(&catalog, wanted), wanted, selection).await;
     if let (Some(path), Some(Ok(backup))) = (&selection.path, chosen.first()) {
         let plan = match files(flow.connections(), &backup.1, path).await {
             Ok(_) => restore::part(&catalog, backup, path),
@@ -84,32 +68,70 @@ pub(crate) async fn restore(
         plan.problems.extend(unread(&flow.run, &catalog, wanted));
     }
     let is_idle = plan == Plan::default();
-    let has_problems = !plan.problems.is_empty();
-    if execute::propose(&mut flow, DO_THIS, |_| plan).await.is_some() {
-        for part in &parts {
-            if !flow.run.stop.is_asked() {
-                execute::part(&mut flow, part.clone()).await;
-            }
-        }
-        if is_idle {
-            flow.run.note("no volume is lost; name one to replace it by its backup");
-        } else {
-            flow.look_again().await;
-            let restored: Vec<_> = parts.iter().flat_map(Plan::steps).map(|(_, step)| &step.node).collect();
-            let hosts = flow.fleet.hosts.iter().filter(|(node, _)| restored.contains(node));
-            let is_meant = |name: &String| {
-                wanted.volumes.is_empty()
-                    || wanted.into.as_ref().map_or(wanted.volumes.contains(name), |into| into == name)
-            };
-            let left = hosts
-                .filter_map(|(node, host)| Some(after_restore(node, host.facts.backup.as_ref()?, is_meant)));
-            flow.findings = left.flatten().collect();
-        }
-        if (has_problems || !flow.findings.is_empty()) && flow.is_well() {
-            flow.code = Some(exit::FAILED);
-        }
+    carry_out(&mut flow, wanted, plan, &parts).await;
+    if is_idle && flow.is_well() {
+        flow.run.note("no volume is lost; name one to replace it by its backup");
     }
     Ok(flow.end().await)
+}
+
+/// The backup for each route, and the warnings about newer ones at other targets.
+pub(super) async fn choose(
+    backups: &mut Backups<'_>,
+    catalog: &Catalog,
+    routes: Vec<Result<Route, Finding>>,
+    wanted: &Restore,
+    selection: &Selection,
+) -> (Vec<Result<(Route, Listed), Finding>>, Vec<Finding>) {
+    let mut chosen = Vec::new();
+    let mut warnings = Vec::new();
+    let is_plain = selection.target.is_none() && selection.moment.is_none() && wanted.of.is_none();
+    for route in routes {
+        let newer =
+            route.as_ref().ok().filter(|_| is_plain).and_then(|it| catalog.newer_at_other_target(&it.volume));
+        let route = match newer {
+            Some((_, newer)) if newer.severity == Severity::Error => Err(newer),
+            newer => route.inspect(|_| warnings.extend(newer.map(|(_, newer)| newer))),
+        };
+        chosen.push(match route {
+            Ok(route) => backups
+                .choose(&route, selection.moment.as_ref(), wanted.of.is_some())
+                .await
+                .map(|listed| (route, listed)),
+            Err(refusal) => Err(refusal),
+        });
+    }
+    (chosen, warnings)
+}
+
+/// Shows a plan, asks, and executes its parts. One that fails does not stop the others.
+pub(super) async fn carry_out(flow: &mut Workflow<'_>, wanted: &Restore, plan: Plan, parts: &[Plan]) {
+    let is_idle = plan == Plan::default();
+    let has_problems = !plan.problems.is_empty();
+    if execute::propose(flow, DO_THIS, |_| plan).await.is_none() || is_idle {
+        return;
+    }
+    let mut failed: Vec<&Plan> = Vec::new();
+    for part in parts {
+        let is_void = failed.iter().any(|earlier| restore::backs_up_after(part, earlier));
+        if !flow.run.stop.is_asked() && !is_void && !execute::part(flow, part.clone()).await {
+            failed.push(part);
+        }
+    }
+    flow.look_again().await;
+    let restored: Vec<_> = parts.iter().flat_map(Plan::steps).map(|(_, step)| &step.node).collect();
+    let hosts = flow.fleet.hosts.iter().filter(|(node, _)| restored.contains(node));
+    let is_meant = |name: &String| {
+        wanted.volumes.is_empty()
+            || wanted.into.as_ref().map_or(wanted.volumes.contains(name), |into| into == name)
+    };
+    let left =
+        hosts.filter_map(|(node, host)| Some(after_restore(node, host.facts.backup.as_ref()?, is_meant)));
+    flow.findings = left.flatten().collect();
+    standby::prepare_after(flow).await;
+    if (has_problems || !flow.findings.is_empty()) && flow.is_well() {
+        flow.code = Some(exit::FAILED);
+    }
 }
 
 /// What a backup has at a path of its volume: the file, or the folder and what is in it. Each has that whole path.

@@ -52,6 +52,7 @@ pub(crate) struct Judgement {
     /// The manager that has listed the services, and its answer.
     pub(crate) running: Option<(Manager, Arc<SwarmSnapshot>)>,
     certificates: BTreeMap<NodeName, Timestamp>,
+    standbys: BTreeMap<String, String>,
     backup: Option<Timestamp>,
 }
 
@@ -115,6 +116,7 @@ impl Monitor {
             look,
             status,
             ledger,
+            standbys: observed.iter().flat_map(|swarm| skep_watch::standbys(&view, swarm, at)).collect(),
             running: manager.zip(observed),
             certificates,
             backup: skep_watch::backup(&view),
@@ -192,12 +194,16 @@ impl Monitor {
             let record = judged.ledger.as_ref().and_then(|ledger| ledger.record(&deployment.service));
             deployment.commit = record.and_then(|record| record.failed_in.clone());
         }
+        let mut services = skep_watch::services(observed, &newest);
+        for (name, details) in &mut services {
+            details.standby = judged.standbys.get(name).cloned();
+        }
         Overview {
             at: judged.look.at,
             outdated: known.filter(|_| judged.running.is_none()).map(|known| known.observed.at),
             problems: self.timeline.problems().to_vec(),
             nodes: self.nodes(judged, &status.health, observed),
-            services: skep_watch::services(observed, &newest),
+            services,
             deployments,
             backup: known.and_then(|known| known.backup),
             status,

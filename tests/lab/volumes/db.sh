@@ -29,7 +29,7 @@ load() {
         n=$((n + 1))
         echo "begin; insert into log values ($n); update pad set v = v + 1 where k = $((n * 7919 % 20000 + 1));
               update pad set v = v - 1 where k = $((n * 104729 % 20000 + 1)); commit; select $n;"
-        [ $((n % 10)) != 0 ] || sleep 0.3
+        [ $((n % ${ROWS_AT_ONCE:-10})) != 0 ] || sleep 0.3
     done
 }
 

@@ -1,5 +1,6 @@
 //! Does the steps of backups, restores and moves. Nodes do the work on their data themselves, as jobs of systemd.
 
+mod holder;
 mod repository;
 mod services;
 
@@ -8,8 +9,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use secrecy::ExposeSecret;
 use skep_agent::backup::places::{
-    AGAIN_TIMER, CACHE, JOBS, NEW_SETTINGS, PROGRAM, SERVICE, SETTINGS, TIMER, credentials_file,
-    repository_parts, state_file,
+    AGAIN_TIMER, CACHE, FREQUENT_TIMER, JOBS, NEW_SETTINGS, PROGRAM, SERVICE, SETTINGS, TIMER,
+    credentials_file, repository_parts, state_file,
 };
 use skep_agent::backup::stored::Question;
 use skep_agent::backup::{Job, Presence, Snapshot, Source, State};
@@ -27,7 +28,8 @@ use super::project::Compose;
 use super::script::Script;
 
 /// The words that stand for places in scripts.
-const PLACES: [(&str, &str); 8] = [
+const PLACES: [(&str, &str); 9] = [
+    ("@FREQUENT@", FREQUENT_TIMER),
     ("@AGAIN@", AGAIN_TIMER),
     ("@NEW@", NEW_SETTINGS),
     ("@SETTINGS@", SETTINGS),
@@ -47,6 +49,10 @@ impl Executor<'_> {
         use BackupAction::*;
         let job = match action {
             Install { texts, rechecks, .. } => return self.install_backups(node, texts, *rechecks).await,
+            Hold { folder, texts } => return self.hold(node, folder, texts).await,
+            Adopt { of, from, folder } => return self.adopt(node, of, from, folder).await,
+            EndHolding => return self.end_holding(node).await,
+            SetImage { service, image } => return self.set_image(node, service, image).await,
             Remove => {
                 return self.backup_script(node, "end backups", include_str!("backup/remove.sh"), &[]).await;
             }
@@ -130,7 +136,10 @@ impl Executor<'_> {
             .filter_map(|(target, login)| Some((credentials_file(target), login.as_ref()?.expose_secret())));
         let texts = texts.iter().map(String::as_str).chain([include_str!("backup/skep-backup-again.timer")]);
         let texts = ["settings.json", "service", "timer", "again"].map(str::to_owned).into_iter().zip(texts);
-        for (name, text) in Vec::from_iter(texts.chain(password).chain(logins)) {
+        let has_intervals = self.inventory.backup.iter().any(|backup| !backup.every.is_empty());
+        let frequent =
+            has_intervals.then(|| ("frequent".to_owned(), include_str!("backup/skep-backup-frequent.timer")));
+        for (name, text) in Vec::from_iter(texts.chain(frequent).chain(password).chain(logins)) {
             session.send_file(&format!("{NEW_SETTINGS}/{name}"), text.as_bytes()).await?;
         }
         let (share, repository) = self.served_repository(node).unwrap_or_default();

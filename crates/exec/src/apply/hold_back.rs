@@ -3,6 +3,7 @@
 use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Effect, boot};
 use skep_plan::plan::Exclusion::{self, ControllerHook, Managers, Restart, Swarm};
+use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::swarm::SwarmAction::{Drain, Init, Undrain};
 use skep_plan::plan::{Action, Step, Turn};
 
@@ -38,6 +39,10 @@ pub(super) fn held_back_by(Step { node, action }: &Step, turn: &Turn) -> Vec<(Ex
         }
         Action::Volumes(_) => {
             hold(&[Restart], format!("{node}'s volumes could not be changed, so this node keeps its own"))
+        }
+        // Their settings would name a repository that is not there.
+        Action::Backup(BackupAction::Hold { .. } | BackupAction::Adopt { .. }) => {
+            hold(&[ControllerHook], format!("{node} cannot keep the backups of other nodes"))
         }
         Action::Local(hook) => {
             hold(&[ControllerHook], format!("the hook {} on this computer failed", hook.id.name))

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
-use super::VolumeRule;
+use super::{FrequentRule, VolumeRule};
 use crate::Spot;
 
 /// One target or a list of them. It is never empty, and derefs to the first address.
@@ -111,9 +111,11 @@ impl<'de> Deserialize<'de> for VolumeRule {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Dump {
-    before: String,
+struct RuleKeys {
+    before: Option<String>,
     service: Option<String>,
+    every: Option<String>,
+    live: Option<bool>,
 }
 
 struct RuleVisitor;
@@ -137,10 +139,15 @@ impl<'de> Visitor<'de> for RuleVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<VolumeRule, A::Error> {
-        let Dump { before, service } = Dump::deserialize(MapAccessDeserializer::new(map))?;
-        Ok(match service {
-            Some(service) => VolumeRule::BeforeIn { before, service },
-            None => VolumeRule::Before(before),
-        })
+        match RuleKeys::deserialize(MapAccessDeserializer::new(map))? {
+            RuleKeys { before: None, service: Some(_), .. } => Err(A::Error::missing_field("before")),
+            RuleKeys { every: Some(every), live, before, service } => {
+                Ok(VolumeRule::Frequent(FrequentRule { every, live, before, service }))
+            }
+            RuleKeys { before: Some(before), service, live: None, .. } => {
+                Ok(VolumeRule::dumped(before, service))
+            }
+            RuleKeys { .. } => Err(A::Error::missing_field("every")),
+        }
     }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use skep_agent::backup::peers::NODES;
 use skep_agent::mask::userinfos;
 
 use crate::address::leading_port;
@@ -25,6 +26,8 @@ pub enum BackupTarget {
     },
     /// A bucket, or a folder in one: `https://s3.lan/bucket`.
     S3(String),
+    /// The other nodes.
+    Nodes,
 }
 
 impl BackupTarget {
@@ -36,6 +39,7 @@ impl BackupTarget {
         }
         let (scheme, rest) = text.split_once(':').unwrap_or_default();
         match scheme.to_ascii_lowercase().as_str() {
+            _ if text.eq_ignore_ascii_case(NODES) => Ok(Self::Nodes),
             _ if text.starts_with("//") => Err("is a share, which must be mounted first"),
             _ if text.starts_with('/') && text.ends_with("/.") => Self::read(text.trim_end_matches("/.")),
             _ if text.starts_with('/') => Ok(Self::Folder(PathBuf::from(text).components().collect())),
@@ -88,10 +92,10 @@ impl BackupTarget {
         matches!(self, Self::Folder(own) if own.starts_with(folder))
     }
 
-    /// The name or the address of its server. None for a folder.
+    /// The name or the address of its server. None if it has none.
     pub(crate) fn host(&self) -> Option<&str> {
         let server = match self {
-            Self::Folder(_) => return None,
+            Self::Folder(_) | Self::Nodes => return None,
             Self::Sftp { login, .. } => login.rsplit('@').next()?,
             Self::S3(address) => address.split('/').nth(2)?,
         };
@@ -165,6 +169,7 @@ impl fmt::Display for BackupTarget {
             Self::Sftp { login, path, .. } if login.ends_with(']') => write!(f, "sftp://{login}/{path}"),
             Self::Sftp { login, path, .. } => write!(f, "sftp:{login}:{path}"),
             Self::S3(address) => write!(f, "s3:{address}"),
+            Self::Nodes => f.write_str(NODES),
         }
     }
 }

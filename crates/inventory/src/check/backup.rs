@@ -11,8 +11,9 @@ use crate::{Diagnostic, Spot};
 use skep_agent::backup::folders::{folder_name, is_folder};
 use skep_agent::backup::volume::SHARE;
 use skep_agent::mask::userinfos;
+use skep_base::duration;
 
-const TARGETS: &str = "write a mounted folder such as `/mnt/nas/backup`, `sftp:me@nas.lan:/backup`, or \
+const TARGETS: &str = "write `nodes`, a mounted folder such as `/mnt/nas/backup`, `sftp:me@nas.lan:/backup`, or \
                        `s3:https://s3.lan/bucket`";
 
 impl Checker<'_> {
@@ -28,7 +29,9 @@ impl Checker<'_> {
         let (targets, password) = (self.backup_targets(keys, shares), self.secret(keys.password.as_ref()));
         let (at, volumes) =
             (self.backup_time(keys), self.volume_rules(keys, shares, targets.as_deref().unwrap_or_default()));
+        let every = self.backup_intervals(keys);
         let mut further = targets?;
+        let on_nodes = self.backups_on_nodes(keys, &further, &volumes, shares);
         let FurtherTarget { to, credentials } = further.remove(0);
         Some(Backup {
             credentials,
@@ -39,6 +42,8 @@ impl Checker<'_> {
             secrets: Err(UnreadSecret::NotAsked),
             to,
             further,
+            on_nodes,
+            every,
             password: password?,
         })
     }
@@ -51,10 +56,20 @@ impl Checker<'_> {
         let targets: Vec<_> = written.iter().map(|one| self.backup_target(one, keys, shares)).collect();
         let targets: Vec<_> = targets.into_iter().collect::<Option<_>>()?;
         for (place, (one, target)) in written.iter().zip(&targets).enumerate() {
-            let is_folder = |target: &FurtherTarget| matches!(target.to, BackupTarget::Folder(_));
-            let general = keys.credentials.as_ref().filter(|_| place == 0 && targets.iter().all(is_folder));
-            if let Some(path) = one.credentials.as_ref().or(general).filter(|_| is_folder(target)) {
-                self.error(path, "a folder needs no login", "put `credentials` to its share under `shares`");
+            let needs_no_login =
+                |target: &FurtherTarget| matches!(target.to, BackupTarget::Folder(_) | BackupTarget::Nodes);
+            let general =
+                keys.credentials.as_ref().filter(|_| place == 0 && targets.iter().all(needs_no_login));
+            if let Some(path) = one.credentials.as_ref().or(general).filter(|_| needs_no_login(target)) {
+                if target.to == BackupTarget::Nodes {
+                    self.error(path, "the target `nodes` needs no login", "remove `credentials`");
+                } else {
+                    self.error(
+                        path,
+                        "a folder needs no login",
+                        "put `credentials` to its share under `shares`",
+                    );
+                }
             }
             if targets[..place].iter().any(|earlier| earlier.to == target.to) {
                 self.error(&one.to, "this target is in the list twice", "remove one");
@@ -92,7 +107,7 @@ impl Checker<'_> {
             .credentials
             .as_ref()
             .or(keys.credentials.as_ref())
-            .filter(|_| !matches!(to, BackupTarget::Folder(_)));
+            .filter(|_| !matches!(to, BackupTarget::Folder(_) | BackupTarget::Nodes));
         if matches!(to, BackupTarget::S3(_)) && login.is_none() {
             let help = "add `credentials: s3.env`, with `AWS_ACCESS_KEY_ID=` and `AWS_SECRET_ACCESS_KEY=`";
             self.error(text, "the bucket has no login", help);
@@ -154,7 +169,7 @@ impl Checker<'_> {
                         "write `shares/` and a name under `shares`",
                     );
                 }
-                Some(_) if !matches!(rule.value, VolumeRule::Skip | VolumeRule::Live) => {
+                Some(_) if !fits_a_share(rule) => {
                     self.error(
                         rule,
                         "a share is copied while it is used",
@@ -191,9 +206,33 @@ impl Checker<'_> {
                 _ => {}
             }
         }
-        let plain = |name: &Spot<String>| folder_name(name).unwrap_or_else(|| value(name));
-        keys.volumes.iter().map(|(name, rule)| (plain(name), value(rule))).collect()
+        keys.volumes.iter().map(|(name, rule)| (plain_name(name), rule.nightly())).collect()
     }
+
+    fn backup_intervals(&mut self, keys: &BackupKeys) -> BTreeMap<String, u64> {
+        let mut every = BTreeMap::new();
+        for (name, rule) in keys.volumes.iter() {
+            let VolumeRule::Frequent(frequent) = &rule.value else { continue };
+            let seconds = duration::read(&frequent.every).unwrap_or_default().as_secs();
+            if !(60..=86_400).contains(&seconds) || !seconds.is_multiple_of(60) {
+                self.error(
+                    rule,
+                    "`every` is not a time in whole minutes, from a minute to a day",
+                    "write `1m`, `15m` or `6h`",
+                );
+            }
+            every.insert(plain_name(name), seconds);
+        }
+        every
+    }
+}
+
+fn plain_name(name: &Spot<String>) -> String {
+    folder_name(name).unwrap_or_else(|| value(name))
+}
+
+fn fits_a_share(rule: &VolumeRule) -> bool {
+    matches!(rule, VolumeRule::Skip | VolumeRule::Live | VolumeRule::Frequent(_)) && rule.dump().is_none()
 }
 
 fn share_with<'s>(target: &BackupTarget, shares: &'s [Share]) -> Option<&'s Share> {

@@ -148,10 +148,14 @@ pub fn contents(bytes: u64, files: u64) -> String {
 /// Reports a node whose backups are all on its own disks.
 pub fn on_node(node: &NodeName, has: &Installed) -> Option<Finding> {
     let message = format!("the backups of {node} are on a disk of {node}, so they are lost together with it");
-    has.states().all(|state| state.is_on_node).then(|| {
-        Finding::warning_of(node, message, "add a NAS or a bucket to `backup.to`, which takes a list")
-            .standing(Standing::BackupsOnNode)
-    })
+    let help = if has.peers.is_empty() {
+        "add `nodes`, a NAS or a bucket to `backup.to`, which takes a list"
+    } else {
+        "add a second holder; or add a NAS or a bucket to `backup.to`, which takes a list"
+    };
+    has.states()
+        .all(|state| state.is_on_node)
+        .then(|| Finding::warning_of(node, message, help).standing(Standing::BackupsOnNode))
 }
 
 /// Reports backups that are old although a timer should make them. `now` is in seconds since 1970.

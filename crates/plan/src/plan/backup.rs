@@ -1,21 +1,25 @@
 //! Sets up the backups of volumes on each node, and gives a new machine the volumes of the one that it replaces.
 
 mod action;
+mod holders;
+mod on_nodes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::folders::rule_for;
+use skep_agent::backup::peers::Peer;
 use skep_agent::backup::places::PROGRAM;
 use skep_agent::backup::volume::SHARE;
-use skep_agent::backup::{Installed, Mode, Presence, Settings, State, Target};
+use skep_agent::backup::{Installed, Mode, Presence, Purpose, Settings, State, Target};
 use skep_agent::resource::mount::unit_name;
 use skep_base::words::list;
-use skep_inventory::backup::{Backup, BackupTarget, Keep, UnreadSecret, VolumeRule};
+use skep_inventory::backup::{Backup, BackupTarget, Keep, OnNodes, UnreadSecret, VolumeRule};
 use skep_inventory::model::{Inventory, NodeName, Share};
 use skep_inventory::sharing::served;
 
 pub use action::{BackupAction, Chosen};
 
+use self::holders::Assignment;
 use super::draft::Draft;
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::membership::{CutOff, NodeStanding};
@@ -25,7 +29,7 @@ use crate::cluster::{ClusterView, DataRisk, Finding, volume_backups};
 /// The packages that nodes need.
 pub(super) fn packages(inventory: &Inventory) -> BTreeSet<&'static str> {
     let needed = |(target, _): (&BackupTarget, _)| match target {
-        BackupTarget::Sftp { .. } => &["restic", "openssh-client"][..],
+        BackupTarget::Sftp { .. } | BackupTarget::Nodes => &["restic", "openssh-client"][..],
         // A repair deletes damaged packs with curl.
         BackupTarget::S3(_) => &["restic", "ca-certificates", "curl"],
         BackupTarget::Folder(_) => &["restic"],
@@ -43,23 +47,86 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
         );
         draft.plan.warn([Finding::warning(message).remedy("run `skep volume backup` afterwards")]);
     }
+    let wanted = on_nodes(view.inventory);
+    let assignment = wanted.map(|wanted| Assignment::of(view, wanted, &[])).unwrap_or_default();
+    draft.plan.warn(assignment.warnings(view));
+    let mut steps = wanted.map(|wanted| assignment.first_steps(view, wanted)).unwrap_or_default();
     for (node, host) in view.seen() {
         let rechecks = !losers.is_empty() && host.facts.backup.is_some();
-        let (node, has) = (&node.name, host.facts.backup.as_deref());
-        draft.plan.warn(has.and_then(|has| volume_backups::on_node(node, has)));
+        let node = &node.name;
+        let has = host.facts.backup.as_deref();
+        if Peer::holder_of(&assignment.peers, &node.0).is_none_or(|holder| holder.name == node.0) {
+            draft.plan.warn(has.and_then(|has| volume_backups::on_node(node, has)));
+        }
         let actions = match &view.inventory.backup {
             None => Ok(Vec::from_iter(has.map(|_| BackupAction::Remove))),
-            Some(backup) => install(view.inventory, backup, node, has, rechecks)
-                .map(|install| install.into_iter().chain(restore(view, node, has, draft)).collect()),
+            Some(backup) => set_up(view, backup, node, &assignment, rechecks)
+                .map(|actions| actions.into_iter().chain(restore(view, node, has, draft)).collect()),
         };
         match actions {
-            Ok(actions) => actions
-                .into_iter()
-                .for_each(|action| draft.add(PhaseName::Backup, node, Action::Backup(action))),
+            Ok(actions) => steps.extend(actions.into_iter().map(|action| step(node, action))),
             // Without its backups, a new machine would join the swarm with empty volumes.
             Err(refusal) => refusal.merge_into(&mut draft.plan.refusals),
         }
     }
+    for Step { node, action } in steps.into_iter().chain(assignment.last_steps(view)) {
+        draft.add(PhaseName::Backup, &node, action);
+    }
+}
+
+fn on_nodes(inventory: &Inventory) -> Option<&OnNodes> {
+    inventory.backup.as_ref()?.on_nodes.as_ref()
+}
+
+fn step(node: &NodeName, action: BackupAction) -> Step {
+    Step { node: node.clone(), action: Action::Backup(action) }
+}
+
+/// Gives a node its settings. If its holder was lost, it does not wait for the night.
+fn set_up(
+    view: &ClusterView<'_>,
+    backup: &Backup,
+    node: &NodeName,
+    assignment: &Assignment,
+    rechecks: bool,
+) -> Result<Vec<BackupAction>, Finding> {
+    if backup.on_nodes.is_some()
+        && let Some(refusal) = assignment.refusal(view, node)
+    {
+        return Err(refusal);
+    }
+    let has = view.hosts[node].facts.backup.as_deref();
+    let rechecks = rechecks || (has.is_some() && assignment.lost.contains_key(&node.0));
+    let mut actions =
+        Vec::from_iter(install(view.inventory, backup, node, has, &assignment.peers, rechecks)?);
+    if assignment.needs_first_backup(view, node) {
+        actions.push(BackupAction::Copy { volumes: Vec::new(), purpose: Purpose::Usual });
+    }
+    Ok(actions)
+}
+
+/// Gives other holders what these nodes keep, before they leave the inventory. Their keys open nothing afterwards.
+pub fn hand_over(view: &ClusterView<'_>, leaving: &[NodeName]) -> Plan {
+    let Some((backup, wanted)) = view.inventory.backup.as_ref().zip(on_nodes(view.inventory)) else {
+        let mut steps = Assignment::default().last_steps(view);
+        steps.retain(|step| leaving.contains(&step.node));
+        return Plan::of(PhaseName::Backup, steps);
+    };
+    let assignment = Assignment::of(view, wanted, leaving);
+    let mut steps = assignment.first_steps(view, wanted);
+    let mut warnings = assignment.warnings(view);
+    for (node, _) in
+        view.seen().filter(|(node, host)| !leaving.contains(&node.name) && host.facts.backup.is_some())
+    {
+        match set_up(view, backup, &node.name, &assignment, false) {
+            Ok(actions) => steps.extend(actions.into_iter().map(|action| step(&node.name, action))),
+            Err(problem) => warnings.push(problem),
+        }
+    }
+    steps.extend(assignment.last_steps(view));
+    let mut plan = Plan::of(PhaseName::Backup, steps);
+    plan.warn(warnings);
+    plan
 }
 
 /// The chosen nodes whose last job has found no repository. The other nodes may not have noticed the same loss yet.
@@ -79,14 +146,14 @@ pub fn removal(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
     let writer = writer
         .filter_map(|(node, host)| Some((host.facts.backup.as_ref()?.state.failure.is_some(), node)))
         .min();
-    let step = |node: &NodeName| {
+    let end = |node: &NodeName| {
         let (node, action) = match view.hosts.get(node) {
             Some(host) => (host.facts.backup.as_ref().and(Some(node))?, BackupAction::Remove),
             None => (writer?.1, BackupAction::Retire { of: node.clone() }),
         };
-        Some(Step { node: node.clone(), action: Action::Backup(action) })
+        Some(step(node, action))
     };
-    Plan::of(PhaseName::Backup, nodes.iter().filter_map(step).collect())
+    Plan::of(PhaseName::Backup, nodes.iter().filter_map(end).collect())
 }
 
 fn install(
@@ -94,6 +161,7 @@ fn install(
     backup: &Backup,
     node: &NodeName,
     has: Option<&Installed>,
+    peers: &[Peer],
     rechecks: bool,
 ) -> Result<Option<BackupAction>, Finding> {
     let own = has.map(|has| &has.secrets).filter(|hash| !hash.is_empty());
@@ -112,14 +180,20 @@ fn install(
             ));
         }
     };
-    let settings = format!("{:#}\n", serde_json::json!(settings(inventory, backup, node, secrets)));
+    let settings = format!("{:#}\n", serde_json::json!(settings(inventory, backup, node, secrets, peers)));
     let texts = [settings, service(backup), timer(backup)];
     let sum = Installed::sum_of(texts.each_ref().map(String::as_str));
     let is_whole = has.is_some_and(|has| {
         has.sum == sum && has.is_current && has.states().all(|state| !state.is_lost && !state.is_replaced)
     });
-    let (target, at) = (list(&Vec::from_iter(backup.targets().map(|(to, _)| to))), backup.at.clone());
-    Ok((rechecks || !is_whole).then_some(BackupAction::Install { target, at, texts, rechecks }))
+    let place = |to: &BackupTarget| match Peer::holder_of(peers, &node.0) {
+        Some(holder) if *to == BackupTarget::Nodes => holder.name.clone(),
+        _ => to.to_string(),
+    };
+    let target = list(&Vec::from_iter(backup.targets().map(|(to, _)| place(to))));
+    let install =
+        BackupAction::Install { target, at: backup.at.clone(), every: backup.every.clone(), texts, rechecks };
+    Ok((rechecks || !is_whole).then_some(install))
 }
 
 /// A machine gets the volumes before it joins the swarm, so that no service starts without them.
@@ -164,12 +238,18 @@ fn is_state_of(node: &NodeName, state: &State) -> bool {
     state.repository.rsplit_once('/').is_none_or(|(_, name)| name == node.0)
 }
 
-fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &str) -> Settings {
+fn settings(
+    inventory: &Inventory,
+    backup: &Backup,
+    node: &NodeName,
+    secrets: &str,
+    peers: &[Peer],
+) -> Settings {
     let Keep { daily, weekly, monthly, yearly } = backup.keep;
     let keep = [("daily", daily), ("weekly", weekly), ("monthly", monthly), ("yearly", yearly)];
     let keep = keep.map(|(period, count)| format!("--keep-{period}={count}"));
     let mode = |rule: &VolumeRule| match rule {
-        VolumeRule::Freeze => Mode::Freeze,
+        VolumeRule::Freeze | VolumeRule::Frequent(_) => Mode::Freeze,
         VolumeRule::Live => Mode::Live,
         VolumeRule::Skip => Mode::Skip,
         VolumeRule::Cache => Mode::Cache,
@@ -186,6 +266,8 @@ fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &s
     let placed = inventory.files.iter().filter(|files| {
         files.on.contains(node) && rule_for(&backup.volumes, &files.to.to_string_lossy()).is_some()
     });
+    let every =
+        backup.volumes.keys().map(|name| (name.clone(), backup.every.get(name).copied().unwrap_or(0)));
     Settings {
         node: node.0.clone(),
         target: backup.to.to_string(),
@@ -206,6 +288,8 @@ fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &s
             .collect(),
         dumping: dumping.collect(),
         placed: placed.map(|files| files.to.clone()).collect(),
+        peers: peers.to_vec(),
+        every: if backup.every.is_empty() { BTreeMap::new() } else { every.collect() },
     }
 }
 
@@ -222,9 +306,12 @@ fn service(backup: &Backup) -> String {
         .filter_map(|(to, _)| if let BackupTarget::Folder(folder) = to { Some(folder) } else { None });
     let folders = folders.flat_map(|folder| folder.ancestors()).filter(|folder| folder.parent().is_some());
     let mounts: Vec<_> = folders.map(unit_name).collect();
+    // Otherwise systemd writes three lines to the journal each minute.
+    let quiet = if backup.every.is_empty() { "" } else { "LogLevelMax=notice\nSyslogLevel=notice\n" };
     include_str!("backup/skep-backup@.service")
         .replace("@PROGRAM@", PROGRAM)
         .replace("@MOUNTS@", &mounts.join(" "))
+        + quiet
 }
 
 fn timer(backup: &Backup) -> String {

@@ -186,7 +186,9 @@ impl BackupAction {
             // A freeze stops no task.
             Copy { .. } | Check | KeepSwarm | Repair { .. } | Install { .. } | Remove => TaskEffect::None,
             RestoreAwaited { .. } | Prepare { .. } | Fetch { .. } | FetchPart { .. } => TaskEffect::None,
-            Retire { .. } | Claim => TaskEffect::None,
+            Retire { .. } | Claim | Hold { .. } | Adopt { .. } | EndHolding => TaskEffect::None,
+            // A label has stopped its tasks before.
+            SetImage { .. } => TaskEffect::None,
             AwaitStop { .. } | RemoveCopy { .. } | Record { .. } | SetAside { .. } => TaskEffect::None,
         }
     }

@@ -55,6 +55,11 @@ impl<'d> ProjectService<'d> {
         text(&self.json["image"])
     }
 
+    /// The value of a label under `deploy.labels` or `labels`.
+    pub fn label(self, key: &str) -> Option<&'d str> {
+        self.json["deploy"]["labels"][key].as_str().or(self.json["labels"][key].as_str())
+    }
+
     /// The image as the user's file names it.
     pub fn written_image(self) -> &'d str {
         self.document.json[OWN]["images"][self.key].as_str().unwrap_or(self.image())

@@ -125,7 +125,7 @@ fn deployment(minutes: i64, service: &str, result: &'static str, differences: &[
 pub(crate) fn well() -> Overview {
     let service = |(service, image, ..): (&str, &str, &[usize], &str)| {
         let newer_image = (service == "cloud_db").then(|| "sha256:4f2a".into());
-        (service.into(), ServiceDetails { image: image.into(), newer_image })
+        (service.into(), ServiceDetails { image: image.into(), newer_image, standby: None })
     };
     let note = |name, minutes, text: &str| WatcherNote {
         name,
@@ -225,7 +225,9 @@ pub(crate) fn marked_up() -> Overview {
         format!("http://{}", text()),
     ];
     status.addresses.insert(text(), addresses.into());
-    overview.services.insert(text(), ServiceDetails { image: text(), newer_image: Some(text()) });
+    overview
+        .services
+        .insert(text(), ServiceDetails { standby: Some(text()), image: text(), newer_image: Some(text()) });
     let tasks = vec![TaskDetails { name: text(), state: text(), ..TaskDetails::default() }];
     overview.nodes.insert(stranger.clone(), NodeDetails { tasks, certificate: Some(ago(-90)), ..details(1) });
     overview

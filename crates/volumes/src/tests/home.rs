@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use skep_agent::backup::owner::{Owner, Tagged};
 use skep_agent::backup::{RealCopy, State};
+use skep_agent::host::Fault;
 use skep_plan::cluster::volume_labels::Place;
 
 use super::*;
@@ -41,17 +42,28 @@ pub(super) struct Machine {
 struct Repository {
     snapshots: Vec<Tagged>,
     states: BTreeMap<String, State>,
+    /// The machine that has it. None for a NAS.
+    holder: Option<usize>,
+}
+
+/// Where the repositories are.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(super) enum Target {
+    #[default]
+    Nas,
+    Nodes,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Home {
+    pub(super) target: Target,
     pub(super) machines: Vec<Machine>,
     repositories: BTreeMap<String, Repository>,
     pub(super) labels: BTreeMap<String, Place>,
     /// What each snapshot really has.
     contents: BTreeMap<String, u64>,
-    /// The files of each backup that a member has made, the oldest first.
-    pub(super) backups: Vec<Files>,
+    /// The files of each backup that a member has made, the oldest first, with its repository.
+    pub(super) backups: Vec<(Files, String)>,
     /// The copy that the service has last run on, and its line.
     pub(super) real: (u64, u64),
     pub(super) now: u64,
@@ -71,9 +83,10 @@ impl Repository {
 
 impl Home {
     /// Three nodes. The service has run on n2.
-    pub(super) fn new() -> Self {
-        let mut home = Self { now: NOW, ..Self::default() };
+    pub(super) fn new(target: Target) -> Self {
+        let mut home = Self { target, now: NOW, ..Self::default() };
         ["n1", "n2", "n3"].into_iter().for_each(|node| home.add(node, None));
+        home.assign_holders();
         home.machines[1].files = Some(home.new_files(0));
         home.label("n2", Some(Place::Here));
         home
@@ -100,7 +113,7 @@ impl Home {
 
     /// The newest backup of the last line that has one.
     pub(super) fn newest(&self) -> Option<Files> {
-        self.backups.iter().copied().max_by_key(|files| files.line)
+        self.backups.iter().map(|(files, _)| *files).max_by_key(|files| files.line)
     }
 
     pub(super) fn content(&self, snapshot: &str) -> u64 {
@@ -133,7 +146,64 @@ impl Home {
 
     fn store_state(&mut self, at: usize) {
         let Machine { id, node, state, .. } = self.machines[at].clone();
-        self.store(&node, &["state", &format!("machine={id}")], Some(state));
+        if self.reaches(&node) {
+            self.store(&node, &["state", &format!("machine={id}")], Some(state));
+        }
+    }
+
+    /// Whether the repository of a node can be used or made.
+    pub(super) fn reaches(&self, node: &str) -> bool {
+        self.repositories.get(node).and_then(|it| it.holder).is_none_or(|at| self.machines[at].is_on)
+    }
+
+    /// What `skep up` and `skep node rm` do with the target `nodes`. The repositories of a machine that has gone are lost.
+    pub(super) fn assign_holders(&mut self) {
+        let is_lost =
+            |repository: &Repository| repository.holder.is_some_and(|at| !self.machines[at].is_member);
+        let lost: Vec<_> =
+            self.repositories.iter().filter(|(_, it)| is_lost(it)).map(|(node, _)| node.clone()).collect();
+        for node in lost {
+            self.repositories.remove(&node);
+            self.backups.retain(|(_, own)| *own != node);
+            if let Some(at) = self.member(&node) {
+                // As for a blank disk without any backup, only the node's new join shows that its data are gone too.
+                if self.machines[at].files.is_none() && self.labels.get(&node) == Some(&Place::Here) {
+                    self.labels.insert(node.clone(), Place::Lost);
+                }
+                self.repositories.insert(node, Repository::default());
+                let Machine { id, state, .. } = &mut self.machines[at];
+                *state = State { machine: id.clone(), ..State::default().taken_over(Some(state)) };
+                self.night(at, false);
+            }
+        }
+        for node in Vec::from_iter(self.repositories.keys().cloned()) {
+            let own = self.member(&node);
+            let others = (0..self.machines.len())
+                .filter(|at| self.machines[*at].is_member && self.machines[*at].is_on);
+            let next = others.min_by_key(|at| {
+                (Some(*at) == own, self.machines[*at].state.earlier.contains(&node), Some(*at) < own)
+            });
+            let holder = &mut self.repositories.get_mut(&node).unwrap().holder;
+            if self.target == Target::Nodes && (holder.is_none() || *holder == own) {
+                *holder = next;
+            }
+        }
+    }
+
+    /// Whether a step fails because a holder is off.
+    pub(super) fn fails(&self, Step { node, action }: &Step) -> bool {
+        match action {
+            Action::Backup(BackupAction::Fetch { of, .. } | BackupAction::Prepare { of, .. }) => {
+                !self.reaches(&of.0)
+            }
+            Action::Backup(BackupAction::Copy { .. }) => !self.reaches(&node.0),
+            _ => false,
+        }
+    }
+
+    /// False if it was lost with its holder.
+    pub(super) fn has_snapshot(&self, id: &str) -> bool {
+        self.repositories.values().flat_map(|it| &it.snapshots).any(|one| one.id == id)
     }
 
     /// The state in a repository, with all its backups. None if the repository does not exist.
@@ -211,11 +281,18 @@ impl Home {
         self.store_state(at);
         let place = self.labels.remove(&old);
         self.labels.extend(place.map(|place| (new.to_owned(), place)));
+        if self.target == Target::Nodes {
+            self.night(at, false);
+        }
     }
 
     /// The timer of a machine. That of an older skep knows no claims.
     pub(super) fn night(&mut self, at: usize, is_older: bool) {
         let Machine { id, node, files, state, skew, is_member, .. } = self.machines[at].clone();
+        // Holders know only the keys of members.
+        if self.target == Target::Nodes && !(is_member && self.reaches(&node)) {
+            return;
+        }
         if !Owner::allows(&self.repositories[&node].snapshots, &id) {
             if let Some(files) = files.filter(|_| is_older) {
                 let mut state = state;
@@ -250,7 +327,7 @@ impl Home {
         let (files, id) =
             (files.unwrap(), self.store(&node, &["volume=data", &format!("machine={id}")], None));
         self.contents.insert(id.clone(), files.content);
-        self.backups.push(files);
+        self.backups.push((files, node));
         self.now += 1;
         let snapshot = Snapshot { id, time: self.now + skew, files: 1, ..Snapshot::default() };
         self.machines[at].state.add_backup(DATA, snapshot, Some(files.id.to_string()));
@@ -321,8 +398,22 @@ impl Home {
                 catalog.ready.insert(node.as_str().into());
             }
         }
+        for (node, repository) in self.repositories.iter().filter(|(node, _)| self.reaches(node)) {
+            if let Some(at) = repository.holder {
+                let mut note = repository.stored().unwrap_or_default();
+                note.volumes.retain(|_, entry| entry.presence.is_copied());
+                catalog
+                    .on_holders
+                    .insert(node.as_str().into(), (self.machines[at].node.as_str().into(), note));
+            }
+        }
+        let mut unread = None;
         for (node, repository) in self.repositories.iter().filter(|_| repositories == Repositories::Read) {
-            if let Some(state) = repository.stored() {
+            if !self.reaches(node) {
+                if !catalog.states.contains_key(&node.as_str().into()) {
+                    unread = Some(Fault::new(node, "its holder is off"));
+                }
+            } else if let Some(state) = repository.stored() {
                 catalog.states.entry(node.as_str().into()).or_insert(state);
                 catalog.former.extend(self.member(node).is_none().then(|| node.as_str().into()));
             }
@@ -330,6 +421,6 @@ impl Home {
         if let Some(at) = self.running() {
             catalog = catalog.runs("db", &self.machines[at].node);
         }
-        Catalog { repositories, ..catalog }
+        Catalog { repositories: unread.map_or(repositories, Repositories::Failed), ..catalog }
     }
 }

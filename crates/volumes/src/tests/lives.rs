@@ -5,14 +5,16 @@
 
 use proptest::prelude::Rng;
 use proptest::test_runner::{RngAlgorithm, TestRng};
+use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
 
-use super::home::{DATA, Home};
+use super::home::{DATA, Home, Target};
 use super::*;
 use crate::choice::{self, Choice};
 use crate::moves::{self, Move};
 use crate::restore::{self, Restore};
 use crate::snapshots::Listed;
+use crate::take_over;
 use crate::{Repositories, help_for_waiting, listing, restored};
 
 const NAMES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
@@ -26,10 +28,20 @@ struct Life {
 
 #[test]
 fn no_life_restores_old_data_or_is_advised_to_discard_any() {
+    lives(Target::Nas);
+}
+
+/// The promise of this target is about one lost node, so at most one member is off at a time.
+#[test]
+fn neither_does_a_life_whose_backups_are_on_its_nodes() {
+    lives(Target::Nodes);
+}
+
+fn lives(target: Target) {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let seeds = number("SKEP_LIFE").map_or(0..number("SKEP_LIVES").unwrap_or(200), |seed| seed..seed + 1);
     // A life that fails prints its story, and the others go on.
-    let lives = seeds.clone().map(|seed| std::panic::catch_unwind(|| live(seed)).map_err(|_| seed));
+    let lives = seeds.clone().map(|seed| std::panic::catch_unwind(|| live(seed, target)).map_err(|_| seed));
     let (restores, failed): (Vec<_>, Vec<_>) = lives.partition(Result::is_ok);
     assert_eq!(failed, []);
     let restores: u64 = restores.into_iter().flatten().sum();
@@ -38,12 +50,14 @@ fn no_life_restores_old_data_or_is_advised_to_discard_any() {
 }
 
 /// Returns after how many events a restore was possible.
-fn live(seed: u64) -> u64 {
+fn live(seed: u64, target: Target) -> u64 {
     let random = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
-    let (mut life, mut restores) = (Life { home: Home::new(), random, story: format!("life {seed}:") }, 0);
+    let (mut life, mut restores) =
+        (Life { home: Home::new(target), random, story: format!("life {seed}:") }, 0);
     for _ in 0..EVENTS {
         life.home.now += 3600;
         life.event();
+        life.home.assign_holders();
         restores += u64::from(life.check_restore());
         life.check_advice();
     }
@@ -94,7 +108,7 @@ impl Life {
                 self.note("a night".to_owned());
             }
             (3 | 4, ..) => drop(self.run(&format!("move {DATA} {}", node(self, on)), true)),
-            (5 | 6, Some(at), ..) => {
+            (5 | 6, Some(at), ..) if off.is_none() || self.home.target == Target::Nas => {
                 let at = self.home.running().filter(|at| *at > 0).unwrap_or(at);
                 self.home.machines[at].is_on = false;
                 self.note(format!("{} goes off", node(self, at)));
@@ -110,14 +124,17 @@ impl Life {
                 let is_carried = self.below(2) == 0;
                 let disk = self.home.machines[at].files.take_if(|_| is_carried);
                 self.home.machines[at].is_member = false;
+                self.home.assign_holders();
                 self.join(&node(self, at), disk);
             }
             (10, _, Some(at), _) => {
                 self.home.remove(at);
                 self.note(format!("{} is removed", node(self, at)));
             }
-            (11, .., Some(name)) => self.join(name, None),
-            (12, Some(at), _, Some(name)) if is_quiet => {
+            (11, .., Some(name)) if self.home.reaches(name) => self.join(name, None),
+            (12, Some(at), _, Some(name))
+                if is_quiet && self.home.reaches(name) && self.home.reaches(&node(self, at)) =>
+            {
                 let old = node(self, at);
                 self.home.rename(at, name);
                 self.note(format!("{old} is renamed to {name}"));
@@ -188,9 +205,16 @@ impl Life {
             ["restore", which, ..] => {
                 let volumes = Vec::from_iter((which == DATA).then_some(volume));
                 let wanted = Restore { volumes, on: value("--on"), of: value("--of"), ..Restore::default() };
-                let chosen = restore::routes(&catalog, &wanted).into_iter().map(|route| {
+                let routes = match value("--lost") {
+                    Some(lost) => take_over::routes(&catalog, &lost, None),
+                    None => restore::routes(&catalog, &wanted),
+                };
+                let chosen = routes.into_iter().map(|route| {
                     let route = route?;
                     let id = catalog.entry(&route.of, DATA).unwrap().backup.clone().unwrap().id;
+                    if !self.home.has_snapshot(&id) {
+                        return Err(Finding::error("it has no such backup"));
+                    }
                     let (time, image, repository, top, contents, generation) = Default::default();
                     Ok((route, Listed { id, time, image, repository, top, contents, generation }))
                 });
@@ -205,10 +229,14 @@ impl Life {
         let plan = self.plan(command);
         let all = plan.steps().count();
         let done = if may_be_killed && self.below(4) == 0 { self.below(all + 1) } else { all };
+        let done = plan.steps().take(done).take_while(|(_, step)| !self.home.fails(step)).count();
         plan.steps().take(done).for_each(|(_, step)| self.home.execute(step));
         self.note(format!("{command} ({done} of {all} steps): {}", steps(&plan)));
         self.check_start(command);
-        plan.refusals.first().map(|refusal| refusal.help())
+        plan.refusals
+            .first()
+            .or(plan.problems.first().filter(|_| command.contains("--lost")))
+            .map(|refusal| refusal.help())
     }
 
     /// The service never starts on files that are older than its newest backup.
@@ -271,6 +299,13 @@ impl Life {
 
     /// The machines that are off stay off.
     fn recover(&mut self) {
+        // A lost disk and a holder that is off are two faults.
+        let off = self.any(|_, it| it.is_member && !it.is_on).filter(|_| self.home.target == Target::Nodes);
+        if let Some(at) =
+            off.filter(|at| self.home.labels.get(&self.home.machines[*at].node) != Some(&Place::Here))
+        {
+            self.home.machines[at].is_on = true;
+        }
         let mut refusal = None;
         for _ in 0..5 {
             if self.home.running().is_some() {

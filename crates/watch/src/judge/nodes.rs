@@ -4,7 +4,9 @@
 use skep_base::words::typed_word;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::certificate::Certificate;
-use skep_plan::cluster::{ClusterView, Finding, Host, Severity, causes, disk, hardware, volume_backups};
+use skep_plan::cluster::{
+    ClusterView, Finding, Host, Severity, causes, disk, frequent_copies, hardware, volume_backups,
+};
 use skep_plan::rules::{restarts, source_address};
 
 use super::LookInput;
@@ -44,16 +46,26 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
         not_in_effect(input, name).map(|finding| (ProblemKind::Differs, finding)),
         unrenewed(input, name).map(|finding| (ProblemKind::Certificate, finding)),
         backups
-            .and_then(|has| volume_backups::failed(name, has))
+            .and_then(|has| {
+                frequent_copies::without_copy(input.view, name).or_else(|| volume_backups::failed(name, has))
+            })
             .map(|finding| (ProblemKind::BackupFailed, finding)),
         backups
-            .and_then(|has| volume_backups::old(name, has, now))
+            .and_then(|has| {
+                volume_backups::old(name, has, now).or_else(|| frequent_copies::late(name, has, now))
+            })
             .map(|finding| (ProblemKind::OldBackup, finding)),
     ];
     let problem = |(kind, finding): (_, Finding)| {
         Problem::new(kind, Subject::Node(name.clone()), finding.about([name.clone()]))
     };
-    found.into_iter().flatten().map(problem).collect()
+    let slowed = backups.into_iter().flat_map(|has| frequent_copies::slowed(name, has));
+    found
+        .into_iter()
+        .flatten()
+        .chain(slowed.map(|finding| (ProblemKind::Differs, finding)))
+        .map(problem)
+        .collect()
 }
 
 /// A reboot also restarts the engine. A run does both by itself.

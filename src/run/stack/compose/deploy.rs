@@ -30,8 +30,10 @@ use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::image;
 use crate::run::image::transfer::Transfer;
+use crate::run::options::Caller;
 use crate::run::stack::deploy::DeployMode;
 use crate::run::stack::{project, served};
+use crate::run::volume::before_update;
 use crate::run::volume::catalog;
 
 /// Asks the node and the registries about a project.
@@ -220,6 +222,9 @@ impl ProjectWork {
         let change = &self.change;
         let pulled = image::pull::carry_out(connections, &self.transfers, how.sends_logins);
         Box::pin(pulled).await.map_err(image::pull::before_any_change)?;
+        if connections.run.common.caller != Caller::User && connections.run.inventory.backup.is_some() {
+            before_update::back_up(&connections, &before_update::of_project(change)).await?;
+        }
         on_node(connections, &change.node, async |session| {
             executor(connections, session, change, how.limit).prepare().await
         })

@@ -1,7 +1,7 @@
 # Opens the repository with the files that skep has sent, and only then puts them in their places.
 set -eu
 new=@NEW@ settings=@SETTINGS@ program=@PROGRAM@ service=@SERVICE@ timer=@TIMER@ again=@AGAIN@ share=@SHARE@ repository=@REPOSITORY@
-recheck=@RECHECK@
+recheck=@RECHECK@ frequent=@FREQUENT@
 trap 'rm -rf "$new"' EXIT
 umask 077
 if [ ! -f "$new/password" ]; then
@@ -47,6 +47,15 @@ else
         systemctl disable --quiet "${file##*/}"
     done
     rm -f "$timer" "$again"
+    systemctl daemon-reload
+fi
+if [ -f "$new/frequent" ]; then
+    put 644 "$new/frequent" "$frequent"
+    systemctl enable --quiet --now "${frequent##*/}"
+elif [ -f "$frequent" ]; then
+    systemctl stop "${frequent##*/}"
+    systemctl disable --quiet "${frequent##*/}"
+    rm "$frequent"
     systemctl daemon-reload
 fi
 # This comes last, so the next run repeats an installation that was interrupted.

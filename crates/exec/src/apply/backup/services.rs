@@ -8,7 +8,7 @@ use skep_agent::host::Fault;
 use skep_agent::resource::Progress;
 use skep_inventory::model::NodeName;
 use skep_stack::pins;
-use skep_volumes::{Start, StartWatch};
+use skep_volumes::{Start, StartWatch, before_update};
 use tokio::time::sleep;
 
 use crate::apply::Executor;
@@ -42,6 +42,26 @@ impl Executor<'_> {
                 .await?)
         };
         Box::pin(self.through(node, pin)).await
+    }
+
+    /// Returns when no task with another image waits for the data.
+    pub(super) async fn set_image(&self, node: &NodeName, service: &str, image: &str) -> Result<(), Fault> {
+        let set = async |again| {
+            let manager = self.stack_manager(node, again).await?;
+            manager.pin(service, |spec| before_update::go_back(spec, image)).await?;
+            let begun = Instant::now();
+            while before_update::may_start_another(&manager.task_snapshot().await?, service, image) {
+                if begun.elapsed() > Duration::from_secs(90) {
+                    let fault = Fault::new(service, "the swarm keeps a task with the newer image");
+                    return Err(fault
+                        .help(format!("run `docker service scale {service}=0`, and the same command again"))
+                        .into());
+                }
+                sleep(Duration::from_millis(500)).await;
+            }
+            Ok(())
+        };
+        Box::pin(self.through(node, set)).await
     }
 
     pub(super) async fn await_services(&self, node: &NodeName, services: &[String]) -> Result<(), Fault> {

@@ -1,11 +1,13 @@
 //! The steps of backups, restores and moves of volumes.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use skep_agent::backup::folders::label_key;
+use skep_agent::backup::peers::{Peer, USER};
 use skep_agent::backup::{Purpose, Unrepairable};
-use skep_base::words::{list, rough_time};
+use skep_base::words::{count, list, rough_time, shortened};
 use skep_inventory::model::NodeName;
 
 use crate::cluster::volume_labels::Place;
@@ -21,6 +23,9 @@ pub enum BackupAction {
         target: String,
         /// The time of the day. None if the node gets no timer.
         at: Option<String>,
+        /// The seconds between two copies, for the rules with `every`.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        every: BTreeMap<String, u64>,
         /// The texts of the settings, the service and the timer. A `before` command may contain a password.
         #[serde(skip)]
         texts: [String; 3],
@@ -30,6 +35,32 @@ pub enum BackupAction {
     },
     /// Takes program, settings, password and timer from the node.
     Remove,
+    /// Lets all nodes log in to a folder with repositories. Those in an earlier folder move there.
+    Hold {
+        /// The folder.
+        folder: PathBuf,
+        /// The settings of sshd, and the keys.
+        #[serde(skip)]
+        texts: [String; 2],
+    },
+    /// Fetches a repository from its holder, checks it, and removes it there.
+    Adopt {
+        /// The node whose backups it has.
+        of: String,
+        /// The holder.
+        from: Peer,
+        /// The folder that gets it.
+        folder: PathBuf,
+    },
+    /// Takes that login away.
+    EndHolding,
+    /// Gives a service that waits for its data the image that has written them.
+    SetImage {
+        /// The service.
+        service: String,
+        /// The image.
+        image: String,
+    },
     /// Restores the volumes of the machine that this one replaces.
     RestoreAwaited {
         /// Their names, as far as they are known before the repository is opened.
@@ -187,10 +218,23 @@ impl Chosen {
 impl BackupAction {
     pub(in crate::plan) fn title(&self) -> String {
         match self {
-            Self::Install { target, at: Some(at), .. } => {
-                format!("set up backups to {target}, daily at {at}")
+            Self::Install { target, at, every, .. } => {
+                format!("set up backups to {target}, {}", times(at.as_deref(), every))
             }
-            Self::Install { target, .. } => format!("set up backups to {target}, without a timer"),
+            Self::Hold { folder, .. } => {
+                format!("keep backups of nodes in {}, behind the login {USER}", folder.display())
+            }
+            Self::Adopt { of, from, .. } => format!(
+                "take the backups of {of} over from {}, which keeps them until they are whole",
+                from.name
+            ),
+            Self::EndHolding => {
+                format!("remove the login {USER}; backups that have no other holder stay in its folder")
+            }
+            Self::SetImage { service, image } => format!(
+                "give {service} its earlier image {}",
+                shortened(image, image.find('@').map_or(200, |at| at + 21))
+            ),
             Self::Remove => "end the backups of this node; those that were made stay".to_owned(),
             Self::RestoreAwaited { known, .. } if known.is_empty() => {
                 "restore the volumes of an earlier machine with this name, if it has left backups".to_owned()
@@ -266,14 +310,27 @@ impl BackupAction {
             | Self::Remove
             | Self::Retire { .. }
             | Self::Claim
+            | Self::EndHolding
             | Self::RestoreAwaited { .. }
             | Self::Check
             | Self::Repair { .. }
             | Self::KeepSwarm => Exclusion::None,
             Self::Copy { purpose: Purpose::Usual | Purpose::Forced, .. } => Exclusion::None,
+            // The settings of the other nodes rely on them.
+            Self::Hold { .. } | Self::Adopt { .. } => Exclusion::Interrupt,
             _ => Exclusion::Data,
         }
     }
+}
+
+fn times(at: Option<&str>, every: &BTreeMap<String, u64>) -> String {
+    let frequent = match Vec::from_iter(every)[..] {
+        [] => None,
+        [(volume, seconds)] => Some(format!("{volume} every {}", rough_time(*seconds))),
+        _ => Some(format!("{} more often", count(every.len(), "volume"))),
+    };
+    let all: Vec<_> = at.map(|at| format!("daily at {at}")).into_iter().chain(frequent).collect();
+    if all.is_empty() { "without a timer".to_owned() } else { all.join(", and ") }
 }
 
 fn label_title(node: &str, volumes: &[String], value: Option<&str>) -> String {

@@ -22,6 +22,8 @@ fn backup(to: &str) -> Backup {
             hash: "1".to_owned(),
         }),
         further: Vec::new(),
+        on_nodes: None,
+        every: BTreeMap::new(),
     }
 }
 
@@ -101,7 +103,7 @@ fn a_server_copies_its_shares_but_not_the_one_with_the_backups() {
     let mut world = World::new("home").manager("n1").worker("n2");
     crate::plan::tests::share(&mut world.inventory);
     let shares =
-        |to: &str, node: &str| settings(&world.inventory, &backup(to), &node.into(), "").shares.len();
+        |to: &str, node: &str| settings(&world.inventory, &backup(to), &node.into(), "", &[]).shares.len();
     let at = world.inventory.shares[0].mount.as_ref().unwrap().at.join("backup");
     assert_eq!(
         [shares("/mnt/nas", "n1"), shares("/mnt/nas", "n2"), shares(at.to_str().unwrap(), "n1")],

@@ -135,7 +135,7 @@ impl ServeAction {
             },
             Self::Authorize { rights: Rights::All, .. } => "let `skep serve` log in as root".to_owned(),
             Self::Authorize { rights: Rights::Read, .. } => {
-                "let `skep serve` log in as root, only to read this node's state and to pull and remove images".to_owned()
+                "let `skep serve` log in as root, only to read this node's state, to pull and remove images, and to start backups".to_owned()
             }
             Self::SendAgent { .. } => "install the agent that reads this node for `skep serve`".to_owned(),
             Self::RemoveAgent => "remove the agent that reads this node for `skep serve`".to_owned(),

@@ -81,7 +81,9 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         } else {
             it.targets().map(|(to, _)| json!(to)).collect()
         };
-        ("backup", json!([to, it.at, it.keep, it.longest_freeze, it.volumes]))
+        let nightly = json!([to, it.at, it.keep, it.longest_freeze, it.volumes]);
+        let has_more = it.on_nodes.is_some() || !it.every.is_empty();
+        ("backup", if has_more { json!([nightly, it.on_nodes, it.every]) } else { nightly })
     });
     let notify = notify.is_set().then(|| ("notify", messages(notify)));
     let all = sections

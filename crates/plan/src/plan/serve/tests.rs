@@ -1,8 +1,7 @@
 use super::*;
 use crate::world::{policy, serving as inventory};
 
-const READ: &str =
-    "let `skep serve` log in as root, only to read this node's state and to pull and remove images";
+const READ: &str = "let `skep serve` log in as root, only to read this node's state, to pull and remove images, and to start backups";
 const ALL: &str = "let `skep serve` log in as root";
 const SEND_AGENT: &str = "install the agent that reads this node for `skep serve`";
 const REVOKE: &str = "take the login of `skep serve` away";

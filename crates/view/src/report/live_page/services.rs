@@ -62,6 +62,7 @@ fn service(overview: &Overview, health: &ServiceHealth) -> Value {
         "sign": sign_of(overview, health),
         "state": format!("{was}{}", health.summary()),
         "image": details.map_or("", |details| &details.image),
+        "standby": details.and_then(|details| details.standby.as_ref()),
         "newer_image": details.and_then(|details| details.newer_image.as_ref()),
     })
 }

@@ -1,0 +1,115 @@
+//! The steps of the target `nodes`: the logins on the holders, and the moves of repositories between them.
+
+use skep_agent::backup::peers::{KEYS_FILE, Peer, USER};
+use skep_inventory::backup::OnNodes;
+use skep_inventory::model::NodeName;
+
+use super::holders::Assignment;
+use super::{BackupAction, is_newcomer, is_state_of, step};
+use crate::cluster::{ClusterView, DataRisk, Finding};
+use crate::plan::Step;
+
+impl Assignment {
+    /// The steps that come before any node gets its settings.
+    pub(super) fn first_steps(&self, view: &ClusterView<'_>, wanted: &OnNodes) -> Vec<Step> {
+        let texts = self.login(wanted);
+        let mut steps = Vec::new();
+        for (node, host) in
+            view.seen().filter(|(node, _)| self.holds_any(&node.name) || self.is_source(&node.name))
+        {
+            if host.facts.surroundings.holding.login != texts.concat() {
+                steps.push(step(
+                    &node.name,
+                    BackupAction::Hold { folder: wanted.folder.clone(), texts: texts.clone() },
+                ));
+            }
+        }
+        for (of, from) in &self.moves {
+            let action =
+                BackupAction::Adopt { of: of.clone(), from: from.clone(), folder: wanted.folder.clone() };
+            steps.extend(
+                Peer::holder_of(&self.peers, of).map(|holder| step(&holder.name.as_str().into(), action)),
+            );
+        }
+        steps
+    }
+
+    /// Takes the login from the nodes that hold nothing any more.
+    pub(super) fn last_steps(&self, view: &ClusterView<'_>) -> Vec<Step> {
+        let with_login = view.seen().filter(|(node, host)| {
+            !host.facts.surroundings.holding.login.is_empty() || self.is_source(&node.name)
+        });
+        let idle = with_login.filter(|(node, _)| !self.holds_any(&node.name));
+        idle.map(|(node, _)| step(&node.name, BackupAction::EndHolding)).collect()
+    }
+
+    /// Why a node cannot get its settings.
+    pub(super) fn refusal(&self, view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> {
+        let Some(own) = self.peers.iter().find(|peer| peer.name == node.0) else {
+            let message = format!("{node} has no Ed25519 host key, with which it logs in for its backups");
+            return Some(Finding::of(
+                node,
+                message,
+                "as root there, run `ssh-keygen -A; systemctl restart ssh`",
+            ));
+        };
+        let Some(holder) = Peer::holder_of(&self.peers, &node.0) else {
+            let message =
+                format!("no node of `backup.holders` answers, so the backups of {node} have no place");
+            return Some(Finding::of(node, message, "switch one on"));
+        };
+        let holder = &holder.name.as_str().into();
+        let knows_it = view
+            .hosts
+            .get(holder)
+            .is_none_or(|host| host.facts.surroundings.holding.login.contains(&own.key));
+        (!knows_it && !view.choices.includes(holder)).then(|| {
+            Finding::of(
+                node,
+                format!("{holder} has to keep the backups of {node}"),
+                format!("add {holder} to `--limit`"),
+            )
+        })
+    }
+
+    pub(super) fn warnings(&self, view: &ClusterView<'_>) -> Vec<Finding> {
+        let with_data = self.lost.iter().filter(|(node, _)| has_backups(view, &node.as_str().into()));
+        let warning = |(node, holder): (&String, &String)| {
+            let message = format!(
+                "the backups that {node} had on {holder} are out of reach, so its backups begin again"
+            );
+            let help = format!("if you need the older ones, stop here and bring {holder} or its disk back");
+            Finding::warning_of(&node.as_str().into(), message, help).risking(DataRisk::StayBehind)
+        };
+        with_data.map(warning).collect()
+    }
+
+    /// Whether a node has data, and gets a new repository. That of its earlier name may move to the node itself.
+    pub(super) fn needs_first_backup(&self, view: &ClusterView<'_>, node: &NodeName) -> bool {
+        let has_new_name = view.hosts[node].facts.backup.iter().any(|has| !is_state_of(node, &has.state));
+        let is_renamed = has_new_name && !self.peers.is_empty() && !is_newcomer(view, node);
+        (self.lost.contains_key(&node.0) || is_renamed) && has_backups(view, node)
+    }
+
+    fn holds_any(&self, node: &NodeName) -> bool {
+        self.peers.iter().any(|peer| peer.name == node.0 && !peer.holds.is_empty())
+    }
+
+    fn is_source(&self, node: &NodeName) -> bool {
+        self.moves.iter().any(|(_, from)| from.name == node.0)
+    }
+
+    /// The settings of sshd, and the keys.
+    fn login(&self, wanted: &OnNodes) -> [String; 2] {
+        let settings = include_str!("sshd.conf")
+            .replace("@USER@", USER)
+            .replace("@KEYS@", KEYS_FILE)
+            .replace("@FOLDER@", &wanted.folder.to_string_lossy());
+        [settings, self.peers.iter().map(|peer| format!("restrict {} {}\n", peer.key, peer.name)).collect()]
+    }
+}
+
+fn has_backups(view: &ClusterView<'_>, node: &NodeName) -> bool {
+    let has = view.hosts.get(node).and_then(|host| host.facts.backup.as_ref());
+    has.is_some_and(|has| has.state.volumes.values().any(|entry| entry.presence.is_copied()))
+}

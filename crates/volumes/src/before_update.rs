@@ -1,0 +1,178 @@
+//! The backup before an update that nobody watches, and the way back to it.
+
+use std::collections::BTreeSet;
+
+use skep_agent::backup::{Job, Snapshot};
+use skep_docker::{Service, Spec, SwarmSnapshot};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::volume_labels::Place;
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::layout::Layout;
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_stack::compose::ProjectService;
+use skep_stack::image::without_digest;
+use skep_stack::pins;
+
+use super::{Catalog, step};
+
+/// With the value `false`, `skep serve` updates a service without a backup.
+pub const LABEL: &str = "skep.backup-before-update";
+
+/// A backup that has to succeed first.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Precaution {
+    /// The service.
+    pub service: String,
+    /// The image that it loses.
+    pub image: String,
+    /// The volumes and folders that it writes to. Their nodes know which of them get backups.
+    pub volumes: Vec<String>,
+    /// Those nodes.
+    pub nodes: BTreeSet<NodeName>,
+}
+
+impl Precaution {
+    /// None if the service keeps its image, has no data, or does without.
+    pub fn of(running: &Service, wanted: &Spec, swarm: &SwarmSnapshot, layout: &Layout) -> Option<Self> {
+        let spec = running.spec();
+        let volumes = Vec::from_iter(layout.local_data(spec));
+        if !layout.has_backups()
+            || volumes.is_empty()
+            || spec.image() == wanted.image()
+            || is_off(wanted.labels().get(LABEL))
+        {
+            return None;
+        }
+        let labelled = volumes.iter().flat_map(|volume| pins::labelled(&swarm.members, volume));
+        let nodes = labelled
+            .chain(swarm.runs_on(running))
+            .filter_map(|member| Some(member.inventory_name()?.into()))
+            .collect();
+        Some(Self { service: running.name().to_owned(), image: spec.image().to_owned(), volumes, nodes })
+    }
+
+    /// The same for a service of a Compose project on this node.
+    pub fn in_project(
+        running: ProjectService<'_>,
+        wanted: ProjectService<'_>,
+        node: &NodeName,
+    ) -> Option<Self> {
+        let volumes: Vec<_> = running.storage().map(|storage| storage.name).collect();
+        if volumes.is_empty() || running.image() == wanted.image() || is_off(wanted.label(LABEL)) {
+            return None;
+        }
+        Some(Self {
+            service: running.name(),
+            image: running.image().to_owned(),
+            volumes,
+            nodes: [node.clone()].into(),
+        })
+    }
+
+    /// What each node does.
+    pub fn job(&self) -> Job {
+        Job::BeforeUpdate(self.service.clone(), self.image.clone(), self.volumes.clone())
+    }
+}
+
+/// Whether this value of the [`LABEL`] switches the backup off.
+fn is_off(value: Option<&str>) -> bool {
+    value.is_some_and(|value| {
+        ["false", "no", "off", "0"].contains(&value.trim().to_ascii_lowercase().as_str())
+    })
+}
+
+/// A volume's backup from before an update of a service.
+#[derive(Debug, Clone, Copy)]
+pub struct Saved<'c> {
+    /// The volume.
+    pub volume: &'c str,
+    /// The node that has made it.
+    pub of: &'c NodeName,
+    /// The backup.
+    pub snapshot: &'c Snapshot,
+    /// The image that the service had.
+    pub image: &'c str,
+}
+
+impl Catalog {
+    /// The backups from before the last update of a service, one for each volume.
+    pub fn saved_for(&self, service: &str) -> Vec<Saved<'_>> {
+        let mut all = Vec::new();
+        for (of, state) in &self.states {
+            for (volume, entry) in &state.volumes {
+                let saved = |snapshot| {
+                    Some(Saved {
+                        volume,
+                        of,
+                        snapshot,
+                        image: Snapshot::image_before_update(snapshot, service)?,
+                    })
+                };
+                all.extend(entry.history.iter().rev().find_map(saved));
+            }
+        }
+        all.sort_by_key(|saved| std::cmp::Reverse(saved.snapshot.time));
+        let Some(newest) = all.first().copied() else { return all };
+        all.retain(|saved| saved.of == newest.of && saved.image == newest.image);
+        all
+    }
+
+    /// The image of a service of the swarm or of a project.
+    pub fn image_of(&self, service: &str) -> Option<&str> {
+        let mut containers = self.projects.values().flat_map(|has| &has.containers);
+        let of_project = containers.find(|one| format!("{}_{}", one.project, one.service) == service);
+        self.swarm.service(service).map(|own| own.spec().image()).or(of_project.map(|one| one.image.as_str()))
+    }
+
+    /// Whether a volume was restored or moved since, and that is finished.
+    pub fn is_replaced_since(&self, saved: &Saved<'_>) -> bool {
+        self.entries(saved.volume).any(|(_, entry)| entry.generation > saved.snapshot.generation)
+            && self.labelled(saved.volume).iter().all(|(_, place)| *place == Place::Here)
+    }
+
+    /// The help after a failed update. None unless the data were saved in the last day, and are still in use.
+    pub fn way_before_update(&self, stack: &str, service: &str) -> Option<String> {
+        let saved = self.saved_for(service).pop()?;
+        let key = service.strip_prefix(stack)?.strip_prefix('_')?;
+        (self.now.saturating_sub(saved.snapshot.time) < 86_400 && !self.is_replaced_since(&saved))
+            .then(|| format!("`skep stack rollback {stack} {key} --data` takes its image and its data back to before the update"))
+    }
+}
+
+/// A restore in which these services get their images while they are stopped. Each has its backups.
+pub fn with_images(restore: &Plan, services: &[(&str, Saved<'_>)]) -> Plan {
+    let mut steps: Vec<Step> = Vec::new();
+    for (_, own) in restore.steps() {
+        // This comes before the files, so that no kill leaves the newer image with the older data.
+        if let Action::Backup(BackupAction::Swap { volume, .. }) = &own.action {
+            for (service, saved) in services.iter().filter(|(_, saved)| saved.volume == volume) {
+                let set = step(
+                    &own.node,
+                    BackupAction::SetImage { service: (*service).to_owned(), image: saved.image.to_owned() },
+                );
+                if !steps.contains(&set) {
+                    steps.push(set);
+                }
+            }
+        }
+        steps.push(own.clone());
+    }
+    Plan { phases: Plan::of(PhaseName::Backup, steps).phases, ..restore.clone() }
+}
+
+/// Gives a service an image that it has had.
+pub fn go_back(spec: &mut Spec, image: &str) {
+    if without_digest(spec.image()) != without_digest(image) {
+        spec.set_label(skep_docker::IMAGE, &without_digest(image));
+    }
+    spec.set_image(image, serde_json::Value::Null);
+}
+
+/// Whether a task of a service with another image than this one waits for a node.
+pub fn may_start_another(swarm: &SwarmSnapshot, service: &str, image: &str) -> bool {
+    let mut tasks = swarm.service(service).into_iter().flat_map(|service| swarm.tasks_of(service));
+    tasks.any(|task| {
+        (task.should_run() || task.is_delayed()) && !task.has_ended() && task.template().image() != image
+    })
+}

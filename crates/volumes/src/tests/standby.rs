@@ -1,0 +1,81 @@
+use skep_agent::backup::standby::{Pace, Readiness};
+
+use super::*;
+use crate::standby::Standby;
+use crate::take_over;
+
+/// The volume is on n2, whose holder is n3. All nodes have the image.
+fn ready() -> Catalog {
+    let mut catalog = database().pinned().label("n2", "here");
+    let readiness = Readiness {
+        every: [("data".to_owned(), 60)].into(),
+        paces: vec![Pace { volume: "data".to_owned(), current: NOW - 40, bytes: 1 << 30, ..Pace::default() }],
+        holder: "n3".to_owned(),
+        has: vec![catalog.swarm.services[0].spec().image().to_owned()],
+        room: 2 << 30,
+        since: 0,
+    };
+    catalog.readiness = ["n1", "n2", "n3"].map(|node| (node.into(), readiness.clone())).into();
+    catalog
+}
+
+fn with(change: impl Fn(&mut Readiness)) -> Catalog {
+    let mut catalog = ready();
+    catalog.readiness.values_mut().for_each(change);
+    catalog
+}
+
+#[test]
+fn the_holder_stands_by_unless_only_another_node_is_ready() {
+    let mut catalog = ready();
+    assert_eq!(Standby::all(&catalog)[0].prospect().to_string(), "n3, 40 s behind");
+    assert_eq!(Standby::all(&catalog)[0].warning(), None);
+    catalog.readiness.get_mut(&"n3".into()).unwrap().has.clear();
+    assert_eq!(Standby::all(&catalog)[0].prospect().to_string(), "n1, 40 s behind");
+}
+
+#[test]
+fn the_warning_names_what_the_other_nodes_lack() {
+    let with_spec = |change: fn(&mut skep_docker::Spec)| {
+        let mut spec = ready().swarm.services[0].spec().clone();
+        change(&mut spec);
+        ready().change(|own| *own = spec.json().clone())
+    };
+    for (catalog, cause) in [
+        (with(|own| own.has.clear()), "n3 lacks the image; n1 lacks the image"),
+        (with(|own| own.room = 1 << 30), "n3 lacks 200 MiB of room"),
+        (with_spec(|spec| spec.add_bind("/srv/conf", "/conf", true)), "n3 lacks /srv/conf"),
+        (
+            with_spec(|spec| {
+                spec.set_constraints(vec![pins::constraint("data"), "node.labels.room == hall".to_owned()])
+            }),
+            "n3 does not meet",
+        ),
+        (
+            ready().node("n2", |node| node["ManagerStatus"]["Addr"] = "a:1".into()),
+            "the swarm stops without its manager n2",
+        ),
+    ] {
+        let standby = &Standby::all(&catalog)[0];
+        let message = standby.warning().unwrap().message;
+        assert!(message.contains(cause) && standby.prospect().node.is_none(), "{message}");
+    }
+}
+
+#[test]
+fn a_node_is_only_lost_if_neither_skep_nor_the_swarm_hears_from_it() {
+    let refusal =
+        |catalog: Catalog, answers| take_over::refusal(&catalog, &"n2".into(), answers).map(|it| it.message);
+    assert!(refusal(ready(), true).unwrap().contains("has newer data of db"));
+    assert!(refusal(ready(), false).unwrap().contains("still has n2 as ready"));
+    assert!(refusal(ready().off("n2"), true).unwrap().contains("may still run db"));
+    assert_eq!(refusal(ready().off("n2"), false), None);
+}
+
+#[test]
+fn a_killed_take_over_goes_on_where_it_has_begun() {
+    let receiver = |catalog: Catalog| take_over::routes(&catalog, &"n2".into(), None).remove(0).unwrap().on.0;
+    assert_eq!(receiver(ready().stopped().off("n2")), "n3");
+    assert_eq!(receiver(database().pinned().stopped().off("n2").label("n3", "restoring")), "n3");
+    assert_eq!(receiver(database().pinned().stopped().off("n2")), "n1");
+}

@@ -1,0 +1,64 @@
+//! What the copies of volumes mean for problems: a node that nobody can stand in for, and the ways back after a loss or an update.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use skep_docker::SwarmSnapshot;
+use skep_plan::cluster::ClusterView;
+use skep_stack::ledger::{Ledger, Standing};
+use skep_volumes::standby::Standby;
+use skep_volumes::{Catalog, take_over};
+
+use super::LookInput;
+use crate::{Problem, ProblemKind, Subject};
+
+/// None if no node has backups.
+fn catalog(view: &ClusterView<'_>, swarm: &SwarmSnapshot, at: Timestamp) -> Option<Catalog> {
+    let has_backups = view.hosts.values().any(|host| host.facts.backup.is_some());
+    has_backups
+        .then(|| Catalog { swarm: swarm.clone(), ..Catalog::of_view(view, 0, at.as_second().unsigned_abs()) })
+}
+
+/// Who can take each service over whose data have `every`, in words.
+pub fn standbys(view: &ClusterView<'_>, swarm: &SwarmSnapshot, at: Timestamp) -> BTreeMap<String, String> {
+    let mut all = BTreeMap::new();
+    for standby in catalog(view, swarm, at).iter().flat_map(Standby::all) {
+        all.extend(
+            standby
+                .services
+                .iter()
+                .map(|service| (service.name().to_owned(), standby.prospect().to_string())),
+        );
+    }
+    all
+}
+
+pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &SwarmSnapshot) {
+    use ProblemKind::{Crashes, DeployFailed, NodeDown, RolledBack, UpdateFailed};
+    let Some(catalog) = &catalog(input.view, swarm, input.at) else { return };
+    for problem in problems.iter_mut() {
+        let way = match (problem.kind, &problem.subject) {
+            (NodeDown, Subject::Node(node)) if !input.view.hosts.contains_key(node) => {
+                take_over::advice(catalog, node)
+            }
+            (DeployFailed | UpdateFailed | RolledBack | Crashes, Subject::Service(name)) => swarm
+                .service(name)
+                .and_then(|service| catalog.way_before_update(service.labels().stack()?, name)),
+            (DeployFailed, Subject::Swarm) => way_after_commit(catalog, input.ledger),
+            _ => None,
+        };
+        problem.finding.remedy.extend(way);
+    }
+    let warnings = Standby::all(catalog).into_iter().filter_map(|standby| standby.warning());
+    problems.extend(warnings.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
+}
+
+/// A commit that is still tried has changed no image yet.
+fn way_after_commit(catalog: &Catalog, ledger: &Ledger) -> Option<String> {
+    let commit =
+        ledger.commit.as_ref().filter(|commit| commit.tries_left == 0 && ledger.failure.is_none())?;
+    commit.compared.iter().flatten().find_map(|(stack, services)| {
+        let mut failed = services.iter().filter(|(_, record)| record.standing == Standing::Failed);
+        failed.find_map(|(service, _)| catalog.way_before_update(stack, service))
+    })
+}

@@ -1,0 +1,129 @@
+//! `skep serve` gives a service images that migrate its data: first by a tag, then by a commit.
+
+use std::fs;
+
+use super::standby::{NODES, lab, write_page};
+use super::store::shows;
+use super::{NAS, skep};
+use crate::support::{Bench, sh};
+
+/// Each version but the first one rewrites the page. The version `bad` then fails.
+const STACK: &str = r#"
+services:
+  db:
+    image: IMAGE
+    command: [sh, -c, "trap exit TERM; [ $$V = 1 ] || echo by-$$V >/data/page; [ $$V != bad ] || exit 1; sleep infinity & wait"]
+    volumes: ["db:/data"]
+    deploy: {restart_policy: {delay: 3s}, update_config: {monitor: 3s}, labels: {LABELS}}
+volumes: {db: }
+"#;
+const WAY_BACK: &str = "stack rollback web db --data";
+const KEYS: &str = "/etc/ssh/skep-backup.keys";
+
+pub(super) fn run() {
+    let bench = &lab("update", None);
+    set_up(bench);
+    skep(bench, WAY_BACK).exits(6).prints("has no backup from before an update");
+    by_tag(bench);
+    by_commit(bench);
+}
+
+fn set_up(bench: &Bench) {
+    let nas = bench.address(NAS);
+    bench.on(NAS, "apt-get update -q && apt-get install -qy --no-install-recommends git && git init -qb main --bare /srv/home.git");
+    let sections = format!(
+        "engine: {{options: {{insecure-registries: ['{nas}:5000']}}}}\nstacks: {{web: {{files: [web.yml]}}}}\n\
+         backup: {{to: nodes, password: {{file: backup.password}}, volumes: {{web_db: {{every: 24h}}}}}}\n\
+         serve: {{on: n1, every: 1h, repository: 'root@{nas}:/srv/home.git', images: {{web/db: update}}, page: true}}\n"
+    );
+    bench.inventory(&NODES, &sections);
+    publish(bench, "latest", "1");
+    push(bench, "latest", "");
+    skep(bench, "up").exits(0);
+    bench.on(
+        NAS,
+        &format!(
+            "echo '{}' >>/root/.ssh/authorized_keys",
+            bench.on("n1", "cat /etc/skep/serve/key.pub").trim()
+        ),
+    );
+    skep(bench, "serve now").exits(0);
+}
+
+fn by_tag(bench: &Bench) {
+    write_page(bench, "n2", "precious");
+    publish(bench, "latest", "bad");
+    while_backups_fail(bench, || {
+        skep(bench, "serve now").exits(1).prints("the update of web_db waits for a backup on n2");
+        shows(bench, "n2", "web_db", "precious");
+    });
+    skep(bench, "serve now").exits(1);
+    assert_eq!(bench.on("n2", "cat /var/lib/docker/volumes/web_db/_data/page"), "by-bad\n");
+    skep(bench, "status").prints(&format!("`skep {WAY_BACK}`"));
+    skep(bench, WAY_BACK).exits(0);
+    shows(bench, "n2", "web_db", "precious");
+    write_page(bench, "n2", "later");
+    skep(bench, WAY_BACK).exits(0).says("has its earlier image");
+    shows(bench, "n2", "web_db", "later");
+}
+
+fn by_commit(bench: &Bench) {
+    ["2", "3"].into_iter().for_each(|version| publish(bench, version, version));
+    publish(bench, "latest", "1");
+    while_backups_fail(bench, || {
+        push(bench, "2", "");
+        skep(bench, "serve now").exits(1).prints("waits for a backup on n2");
+        shows(bench, "n2", "web_db", "later");
+    });
+    skep(bench, "serve now").exits(0);
+    shows(bench, "n2", "web_db", "by-2");
+    let page = "python3 -c \"import http.client as h; c = h.HTTPConnection('localhost:9328'); c.request('GET', '/'); print(c.getresponse().read())\"";
+    bench.succeeds_on("n1", &format!("{page} | grep 'standby: n4, '"));
+    skep(bench, WAY_BACK).exits(0);
+    shows(bench, "n2", "web_db", "later");
+
+    while_backups_fail(bench, || {
+        push(bench, "3", "skep.backup-before-update: 'false'");
+        skep(bench, "serve now").exits(0);
+        shows(bench, "n2", "web_db", "by-3");
+    });
+}
+
+fn while_backups_fail(bench: &Bench, work: impl FnOnce()) {
+    bench.on("n4", &format!("mv {KEYS} /root/keys"));
+    work();
+    // This also ends the penalties for refused logins.
+    bench.on("n4", &format!("mv /root/keys {KEYS}; systemctl restart ssh"));
+}
+
+fn publish(bench: &Bench, tag: &str, version: &str) {
+    let make = format!(
+        "docker commit -c 'ENV V={version}' $(docker create localhost:5000/library/page sh) v{version}"
+    );
+    let name = format!("localhost:5000/app:{tag}");
+    bench.on(
+        NAS,
+        &format!(
+            "docker image inspect v{version} || {make}; docker tag v{version} {name}; docker push {name}"
+        ),
+    );
+}
+
+fn push(bench: &Bench, tag: &str, labels: &str) {
+    let nas = bench.address(NAS);
+    fs::write(
+        bench.file("web.yml"),
+        STACK.replace("IMAGE", &format!("{nas}:5000/app:{tag}")).replace("LABELS", labels),
+    )
+    .unwrap();
+    let ssh = format!(
+        "ssh -i {} -oUserKnownHostsFile={}",
+        bench.lab().key().display(),
+        bench.lab().known_hosts().display()
+    );
+    let script = format!(
+        "git init -qb main; git add cluster.yml web.yml; git -c user.name=pi -c user.email=pi@localhost commit -qm {tag}
+         GIT_SSH_COMMAND='{ssh}' git push -q root@{nas}:/srv/home.git main"
+    );
+    sh(&script, &bench.file(""));
+}

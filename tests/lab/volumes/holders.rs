@@ -1,0 +1,93 @@
+//! The repositories of the target `nodes` while settings and members change.
+
+use std::fs;
+
+use super::skep;
+use super::standby::{HELD, NODES, copied, lab, sections, write_page};
+use super::store::{RESTIC, flash_again, shows, switch_off};
+use crate::support::{Bench, Run};
+
+fn up_with(bench: &Bench, keys: &str) -> Run {
+    bench.inventory(&NODES, &sections(bench, &format!("to: nodes, {keys}")));
+    skep(bench, "up")
+}
+
+fn backups(bench: &Bench) -> Vec<String> {
+    skep(bench, "volume ls web_db --json")
+        .exits(0)
+        .events()
+        .iter()
+        .map(|backup| backup["id"].to_string())
+        .collect()
+}
+
+pub(super) fn settings() {
+    let bench = &lab("holders", None);
+    up_with(bench, "").exits(0);
+    skep(bench, "volume backup web_db").exits(0);
+    let first = backups(bench);
+
+    // A move that fails leaves the repository in use.
+    let pack = format!("$(ls {HELD}/n2/data/*/* | head -n1)");
+    bench.on("n4", &format!("echo >>{pack}"));
+    up_with(bench, "holders: [n1, n2]").exits(1).says("have damaged files");
+    bench.on("n4", &format!("truncate -s -1 {pack}"));
+    assert_eq!(bench.on("n1", &copied("n2")), "first\n");
+    // This is what a power cut leaves between the two passes.
+    bench.on("n4", &format!("cd {HELD}/n2; mv config config.leaving"));
+    skep(bench, "up").exits(0).prints("take the backups of n2 over from n4");
+    bench.on("n4", "! id skep-backup && test ! -e /var/backups/skep");
+    skep(bench, "plan --exit-code").exits(0);
+
+    bench.on("n1", "mkdir /srv/small; mount -t tmpfs -o size=100M,mode=755 small /srv/small");
+    up_with(bench, "holders: [n1, n2], folder: /srv/small").exits(0);
+    bench.on("n1", &format!("test ! -e {HELD} && {RESTIC} n2 check --read-data"));
+    assert_eq!(backups(bench), first);
+
+    bench.on(
+        "n2",
+        "docker volume create big; head -c 95M /dev/urandom >/var/lib/docker/volumes/big/_data/file",
+    );
+    skep(bench, "volume backup big").exits(1).says("95 MiB are to be copied").says("make room on n1");
+    assert_eq!(bench.on("n1", "du -sm /srv/small | cut -f1"), "1\n");
+    bench.on("n1", "head -c 92M /dev/zero >/srv/small/other");
+    skep(bench, "volume backup web_db").exits(1).says("of which 10 MiB must stay");
+
+    bench.inventory(&NODES, sections(bench, "").split("backup:").next().unwrap());
+    skep(bench, "up").exits(0).prints("remove the login skep-backup");
+    bench.on(
+        "n1",
+        "! id skep-backup && ! ls /etc/ssh/sshd_config.d/*backup* && test -f /srv/small/nodes/n2/config",
+    );
+    skep(bench, "plan --exit-code").exits(0);
+}
+
+pub(super) fn members() {
+    let bench = &lab("members", None);
+    up_with(bench, "").exits(0);
+    skep(bench, "volume backup web_db").exits(0);
+
+    switch_off(bench, "n4");
+    skep(bench, "status").prints("web_db on n2 has no copy: n4 keeps its backups, and is down");
+    skep(bench, "plan").never("backup");
+    write_page(bench, "n2", "second");
+    flash_again(bench, "n4");
+    bench.on("n4", "rm -r /var/backups/skep /etc/ssh/skep-backup.keys");
+    skep(bench, "up").exits(0).prints("its backups begin again");
+    assert_eq!(bench.on("n1", &copied("n2")), "second\n");
+    let first = backups(bench);
+
+    let text = fs::read_to_string(bench.inventory_path()).unwrap();
+    fs::write(bench.inventory_path(), text.replace("  n2: ", "  cellar: ").replace("  n4: ", "  attic: "))
+        .unwrap();
+    skep(bench, "up").exits(0).never("begin again");
+    assert_eq!(backups(bench)[..1], first);
+    assert_eq!(bench.on("n1", &copied("cellar")), "second\n");
+
+    skep(bench, "node rm attic").exits(0).prints("take the backups of n2 over from attic");
+    bench.lab().stop_node("n4").unwrap();
+    skep(bench, "plan --exit-code").exits(0);
+    switch_off(bench, "n2");
+    skep(bench, "volume restore --lost cellar").exits(0);
+    shows(bench, "n1", "web_db", "second");
+}
