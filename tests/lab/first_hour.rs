@@ -1,11 +1,9 @@
 //! `docs/first-hour.md` on three boards.
 
-use std::env::consts::ARCH;
-
 use regex_lite::Regex;
 
-use super::laptop::{self, Laptop};
-use super::support::{Bench, Test, controller};
+use super::laptop::{self, BOARDS, Laptop, with_skep};
+use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![("the_first_hour_goes_as_its_page_says", first_hour)]
@@ -13,8 +11,6 @@ pub(crate) fn trials() -> Vec<Test> {
 
 /// What differs between two runs: times, sizes, versions, fingerprints, and the name of the swarm.
 const VARIES: &str = r"SHA256:\S+|home-\w{4}|\d+(\.\d+)* ?(ms\b|s\b|[KMG]iB|%)|\d+\.\d+\.\d+\+\S+";
-
-pub(crate) const BOARDS: [&str; 3] = ["n2", "n3", "n4"];
 
 /// A laptop with skep, and three boards.
 pub(crate) fn bench(name: &str) -> Bench {
@@ -25,19 +21,6 @@ pub(crate) fn bench(name: &str) -> Bench {
 
 pub(crate) fn laptop(bench: &Bench) -> Laptop<'_> {
     with_skep(|files| Laptop::new(bench, files, &BOARDS))
-}
-
-/// A laptop that has the controller of these tests, and the page's image.
-pub(crate) fn with_skep<'b>(make: impl FnOnce(&[(&std::path::Path, &str)]) -> Laptop<'b>) -> Laptop<'b> {
-    let (skep, agent) = (controller(), controller().with_file_name("skep-agent"));
-    let files = [(skep.as_path(), "bin/skep"), (&agent, "bin/skep-agent")];
-    let laptop = make(&Vec::from_iter(files.into_iter().filter(|(file, _)| file.exists())));
-    publish(&laptop, "1");
-    laptop
-}
-
-pub(crate) fn publish(laptop: &Laptop<'_>, version: &str) {
-    laptop.publish(laptop::NODE, if ARCH == "x86_64" { "amd64" } else { "arm64" }, version);
 }
 
 fn first_hour() {

@@ -8,8 +8,8 @@ use std::fs;
 use skep::lab::Spec;
 
 use super::addresses::power_cut;
-use super::first_hour::{BOARDS, bench, differences, laptop, publish, with_skep};
-use super::laptop::{self, Laptop, NODE};
+use super::first_hour::{bench, differences, laptop};
+use super::laptop::{self, BOARDS, Laptop, NODE, publish, with_skep};
 use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {

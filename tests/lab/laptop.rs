@@ -1,6 +1,7 @@
 //! The computer of a new user, as a lab node. It has skep and no SSH key, and follows `docs/first-hour.md`. It also
 //! stands for Docker Hub.
 
+use std::env::consts::ARCH;
 use std::fs::{self, OpenOptions};
 use std::io::{Read, Write};
 use std::num::NonZero;
@@ -10,12 +11,13 @@ use std::process::{Command, Stdio};
 use skep::lab::Spec;
 
 use crate::registry;
-use crate::support::{Bench, Run};
+use crate::support::{Bench, Run, controller};
 
 const PAGE: &str = include_str!("../../docs/first-hour.md");
 
 /// The laptop's name in the lab. The boards follow.
 pub(crate) const NODE: &str = "n1";
+pub(crate) const BOARDS: [&str; 3] = ["n2", "n3", "n4"];
 
 /// How each question of the page ends, and what the user types.
 const ANSWERS: [(&str, &str); 7] = [
@@ -30,6 +32,19 @@ const ANSWERS: [(&str, &str); 7] = [
 
 pub(crate) fn spec() -> Spec {
     Spec { nodes: 1, packages: &["busybox-static", "curl", "docker-registry", "python3"], ..Spec::default() }
+}
+
+/// A laptop that has the controller of these tests, and the page's image.
+pub(crate) fn with_skep<'b>(make: impl FnOnce(&[(&Path, &str)]) -> Laptop<'b>) -> Laptop<'b> {
+    let (skep, agent) = (controller(), controller().with_file_name("skep-agent"));
+    let files = [(skep.as_path(), "bin/skep"), (&agent, "bin/skep-agent")];
+    let laptop = make(&Vec::from_iter(files.into_iter().filter(|(file, _)| file.exists())));
+    publish(&laptop, "1");
+    laptop
+}
+
+pub(crate) fn publish(laptop: &Laptop<'_>, version: &str) {
+    laptop.publish(NODE, if ARCH == "x86_64" { "amd64" } else { "arm64" }, version);
 }
 
 pub(crate) struct Laptop<'a> {

@@ -102,7 +102,7 @@ fn main() -> ExitCode {
         bare::trials(),
         first_hour::trials(),
         guides::trials(),
-        whole_output::trials(),
+        whole_output::trials(Program::Lab),
         journey::trials(),
         lifecycle::trials(),
         leaving::trials(),

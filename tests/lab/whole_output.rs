@@ -1,17 +1,29 @@
-//! All that a user sees on a terminal, in a home with each feature that works on lab nodes.
+//! All that a user sees on a terminal, in a home with each feature. Lab nodes have no NFS, so the same story runs a second time
+//! with a machine that serves and mounts a share.
 //!
 //! `tests/fixtures/output` has the texts, and `SKEP_BLESS=1` writes them again. Each warning in them is checked on the nodes.
 
 use std::fs;
+use std::time::Duration;
 
 use regex_lite::Regex;
+use skep::lab::{Arch, Spec};
 
-use super::first_hour::{BOARDS, bench, with_skep};
-use super::laptop::{Laptop, NODE};
+use super::harness::Program;
+use super::laptop::{self, BOARDS, Laptop, NODE, with_skep};
 use super::support::{Bench, Test};
 
-pub(crate) fn trials() -> Vec<Test> {
-    vec![("a_whole_home_has_one_plan_one_question_and_one_screen", life)]
+pub(crate) fn trials(program: Program) -> Vec<Test> {
+    match program {
+        Program::Lab => {
+            vec![("a_whole_home_has_one_plan_one_question_and_one_screen", || life(Program::Lab))]
+        }
+        Program::Machines => {
+            vec![("on_machines_a_home_with_a_share_has_one_plan_one_question_and_one_screen", || {
+                life(Program::Machines)
+            })]
+        }
+    }
 }
 
 /// The machines that replace the boards after the total loss.
@@ -25,15 +37,28 @@ const ROWS: &str = "/var/lib/docker/volumes/web_rows/_data/rows";
 struct Home<'a> {
     bench: &'a Bench,
     laptop: Laptop<'a>,
+    has_share: bool,
     /// The outputs that are not as their files say.
     differences: Vec<String>,
 }
 
-fn life() {
-    let mut bench = bench("output");
-    bench.grow(7, false);
+/// The laptop, the boards, and those that replace them. With a share, each third board is a machine.
+fn bench(has_share: bool) -> Bench {
+    let mut bench = Bench::up("output", laptop::spec());
+    if has_share {
+        bench.grow_to(Spec { nodes: 3, machines: vec![Arch::Amd64], ..Spec::default() });
+        bench.grow_to(Spec { nodes: 5, machines: vec![Arch::Amd64; 2], ..Spec::default() });
+    } else {
+        bench.grow(7, false);
+    }
+    bench
+}
+
+fn life(program: Program) {
+    let has_share = program == Program::Machines;
+    let bench = bench(has_share);
     let laptop = with_skep(|files| Laptop::beside(&bench, files, &BOARDS));
-    let mut home = Home { bench: &bench, laptop, differences: Vec::new() };
+    let mut home = Home { bench: &bench, laptop, has_share, differences: Vec::new() };
     home.write_files();
     home.first_and_second_up();
     home.audit();
@@ -54,8 +79,11 @@ impl Home<'_> {
         bench.on(NODE, &format!("cat >/srv/idle.pl <<'END'\n{}END", fixture("idle.pl")));
         bench.on(NODE, "systemd-run --quiet busybox httpd -f -p 8000 -h /srv");
         let sum = bench.on(NODE, "sha256sum /srv/idle.pl");
-        let mut script =
-            fixture("home.sh").replace("NETWORK", &self.network()).replace("PLUGIN_SUM", &sum[..64]);
+        let share = if self.has_share { fixture("share/home.sh") } else { String::new() };
+        let mut script = fixture("home.sh")
+            .replace("# SHARE", &share)
+            .replace("NETWORK", &self.network())
+            .replace("PLUGIN_SUM", &sum[..64]);
         for (number, node) in [NODE].iter().chain(&BOARDS).chain(&NEW_BOARDS).enumerate() {
             script = script.replace(&format!("ADDRESS{number}"), &bench.address(node));
         }
@@ -72,12 +100,16 @@ impl Home<'_> {
     fn first_and_second_up(&mut self) {
         let plan = self.laptop.run("skep plan");
         assert!(plan.lines().count() <= 50 && plan.contains("create  service web_db"), "{plan}");
+        self.be_patient_with_the_machine();
         let first = self.compare("first-up", "skep up");
         assert!(first.starts_with(&plan), "`skep up` shows the same plan");
         assert_eq!(first.matches("[y/N]").count(), 1);
         assert_eq!(self.bench.on(BOARDS[0], REPLICAS).trim(), "web_app 3/3 web_db 1/1 web_sensor 1/1");
         self.bench.on(BOARDS[1], "docker info -f '{{.Plugins.Volume}}' | grep -w idle");
         self.bench.on(BOARDS[2], &format!("echo kept >{ROWS}"));
+        if self.has_share {
+            self.on_third_board("echo shared >$(findmnt -nt nfs,nfs4 -o TARGET)/film");
+        }
 
         let key = self.bench.on(BOARDS[0], "cat /etc/skep/serve/key.pub");
         self.laptop.run(&format!("echo '{}' >>.ssh/authorized_keys; skep serve now", key.trim()));
@@ -124,7 +156,7 @@ impl Home<'_> {
     fn dead_node(&mut self) {
         self.bench.lab().stop_node(BOARDS[2]).unwrap();
         let waiting = "docker service ps web_db web_sensor | grep -c 'no suitable node'; true";
-        self.bench.settles_to(BOARDS[0], waiting, "2");
+        self.bench.settles_within(Duration::from_secs(240), BOARDS[0], waiting, "2");
         self.bench.settles(BOARDS[0], |members| members[2].ends_with("Down Unreachable"));
         self.compare("status", "skep status --wait 0; test $? = 5");
     }
@@ -144,27 +176,47 @@ impl Home<'_> {
                     bench.address(lost)
                 ),
             );
-            bench.on(new, "touch /run/before; (sleep 2; systemctl reboot -ff) >/dev/null 2>&1 &");
+            bench.on(new, "(sleep 2; systemctl reboot -ff) >/dev/null 2>&1 &");
         }
-        for board in NEW_BOARDS {
-            bench.succeeds_on(board, "test ! -e /run/before && systemctl is-active ssh");
+        for board in BOARDS {
+            let answers = format!(
+                "ip neighbour flush all; ssh-keyscan {} | grep -c ed25519; true",
+                bench.address(board)
+            );
+            bench.settles_within(Duration::from_secs(600), NODE, &answers, "1");
         }
-        bench.on(NEW_BOARDS[2], "test -e /dev/stick || mknod /dev/stick c 10 229");
-        bench.on(NODE, "ip neighbour flush all");
         let addresses = BOARDS.map(|board| bench.address(board)).join(" ");
         self.laptop.run(&format!(
-            "rm -r .local/state/skep; ssh-keyscan {addresses} {} >.ssh/known_hosts",
+            "rm -r .local/state/skep; ssh-keyscan -T 60 {addresses} {} >.ssh/known_hosts",
             bench.address(NODE)
         ));
+        self.on_third_board("test -e /dev/stick || mknod /dev/stick c 10 229");
 
         let restore = self.compare("restore", "skep swarm restore --identity .ssh/id_ed25519");
         assert_eq!(restore.matches("[y/N]").count(), 1);
         bench.settles_to(NEW_BOARDS[0], "docker node ls --format '{{.Status}}' | xargs", "Ready Ready Ready");
         assert_eq!(
-            bench.on(NEW_BOARDS[2], "docker ps --format '{{.Names}}' | cut -d. -f1 | sort | xargs"),
+            self.on_third_board("docker ps --format '{{.Names}}' | cut -d. -f1 | sort | xargs"),
             "web_app web_db web_sensor\n"
         );
-        assert_eq!(bench.on(NEW_BOARDS[2], &format!("cat {ROWS}")), "kept\n");
+        assert_eq!(self.on_third_board(&format!("cat {ROWS}")), "kept\n");
+        if self.has_share {
+            assert_eq!(self.on_third_board("cat $(findmnt -nt nfs,nfs4 -o TARGET)/film"), "shared\n");
+        }
+    }
+
+    /// An emulated machine misses heartbeats while it starts tasks. The restore brings this setting back with the swarm.
+    fn be_patient_with_the_machine(&self) {
+        if self.has_share {
+            let script = "until docker swarm update --dispatcher-heartbeat 30s; do sleep 5; done";
+            self.bench.on(BOARDS[0], &format!("systemd-run --quiet sh -c '{script}'"));
+        }
+    }
+
+    /// Goes by the address, because the lab cannot enter a machine that has got another one.
+    fn on_third_board(&self, script: &str) -> String {
+        let address = self.bench.address(BOARDS[2]);
+        self.bench.on(NODE, &format!("runuser -u pi -- ssh root@{address} sh <<'END'\n{script}\nEND"))
     }
 
     fn network(&self) -> String {
@@ -173,6 +225,7 @@ impl Home<'_> {
 
     /// Runs a command, and compares all that it has shown with a file. Returns what it has shown.
     fn compare(&mut self, name: &str, command: &str) -> String {
+        let name = if self.has_share { &format!("share/{name}") } else { name };
         let shown = self.laptop.run(command);
         let text = without_what_varies(&shown.replace(&self.network(), "NET"));
         if std::env::var_os("SKEP_BLESS").is_some() {

@@ -22,6 +22,8 @@ mod registry;
 mod support;
 mod traps;
 mod ways;
+#[path = "../lab/whole_output.rs"]
+mod whole_output;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -45,6 +47,7 @@ fn main() -> ExitCode {
             board::trials(),
             edge::trials(),
             hardware::trials(),
+            whole_output::trials(Program::Machines),
         ]
         .concat(),
         // Each test keeps about one processor busy. With less, Docker and systemd exceed their own time limits.

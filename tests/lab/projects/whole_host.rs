@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use skep::lab::Spec;
 
 use crate::effect::upgrades::offer_on;
-use crate::first_hour::with_skep;
 use crate::guides::https::INSTALL_TRAEFIK;
-use crate::laptop::{self, Laptop, NODE};
+use crate::laptop::{self, Laptop, NODE, with_skep};
 use crate::support::{Bench, sh};
 
 const HOST: &str = "n2";
