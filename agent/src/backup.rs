@@ -81,6 +81,9 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
     };
     let Err(Fault { what, cause, help }) = done else { return ExitCode::SUCCESS };
     eprintln!("{what}: {cause}{}", help.map(|help| format!("; {help}")).unwrap_or_default());
+    if what == relay::PREFIX {
+        std::thread::sleep(relay::TIME_TO_READ);
+    }
     ExitCode::FAILURE
 }
 

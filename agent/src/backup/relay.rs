@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::process::{Command, Stdio};
 use std::thread;
+use std::time::Duration;
 
 use super::peers::MOST_RESERVED;
 use crate::host::Fault;
@@ -17,6 +18,8 @@ use crate::host::Fault;
 pub(super) const NEEDED: &str = "SKEP_NEEDED_BYTES";
 /// What its own failures begin with.
 pub(super) const PREFIX: &str = "skep-relay";
+/// How long it stays after it has printed a failure. restic drops the unread errors of a command that has ended.
+pub(super) const TIME_TO_READ: Duration = Duration::from_millis(500);
 /// What it prints if `ssh` has failed.
 const ENDED: &str = "no session with the holder";
 /// OpenSSH takes a quarter of this.
