@@ -1,4 +1,4 @@
-//! The backup before an update that nobody watches, and the way back to it.
+//! The backup before an automatic update, and the way back to it.
 
 use std::collections::BTreeSet;
 

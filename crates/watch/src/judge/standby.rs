@@ -1,4 +1,4 @@
-//! What the copies of volumes mean for problems: a node that nobody can stand in for, and the ways back after a loss or an update.
+//! What the copies of volumes mean for problems: a node without a standby, and the ways back after a loss or an update.
 
 use std::collections::BTreeMap;
 
