@@ -113,6 +113,8 @@ pub(crate) struct Run<'a> {
     undoes: Option<String>,
     /// What the user typed after the command.
     words: Vec<String>,
+    /// A node that the user calls lost. The first reading of the hosts does not wait for it.
+    lost: Option<NodeName>,
     /// The resources that this run reads on each node. None if they follow from the inventory.
     keys: Option<BTreeMap<NodeName, Vec<Key>>>,
 
@@ -246,6 +248,7 @@ impl<'a> Run<'a> {
             file: history::file_state(&common.inventory),
             edit: None,
             words: Vec::new(),
+            lost: None,
             keys: None,
 
             owner: owner(common, &command, &id),

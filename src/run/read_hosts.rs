@@ -49,7 +49,8 @@ impl<'a> Run<'a> {
     /// Looks at all nodes. If another run started at the same time and stops for this one, waits until it has.
     async fn look_until_free(&self, lock: bool, look: &mut Readings) -> Result<(), Failure> {
         let options = self.fleet_options();
-        let mut nodes = self.inventory.nodes.clone();
+        let mut nodes = self.nodes(|name| self.lost.as_ref() != Some(name));
+        let all = nodes.len();
         let begun = Instant::now();
         loop {
             let busy = self.look_at(&nodes, &options, lock, look).await?;
@@ -60,7 +61,7 @@ impl<'a> Run<'a> {
                 look.missed.extend(busy);
                 return Ok(());
             }
-            if nodes.len() == self.inventory.nodes.len() {
+            if nodes.len() == all {
                 let cause = "another run started at the same time; waiting for it to stop";
                 let retrying = |node: NodeName| Event::Retrying { node, cause: cause.to_owned() };
                 busy.iter().for_each(|(name, _)| (self.sink)(retrying(name.clone())));
@@ -117,6 +118,23 @@ impl<'a> Run<'a> {
             }
         }
         Ok(busy)
+    }
+
+    /// Tries the node that the user calls lost. Returns why it does not answer, or None if its SSH server does.
+    pub(crate) async fn confirm_loss(&self, lost: &NodeName) -> Result<Option<Fault>, Failure> {
+        const SILENCE: Duration = Duration::from_secs(2);
+        let limit = self.common.connect_timeout.unwrap_or(SILENCE);
+        if let Some(node) = self.inventory.node(lost)
+            && fleet::is_silent(node, limit).await
+        {
+            return Ok(Some(Fault::new(lost, format!("nothing answers at {}", node.address))));
+        }
+        let mut look = Readings::default();
+        self.look_at(&self.nodes(|name| name == lost), &self.fleet_options(), false, &mut look).await?;
+        if let Some(session) = look.fleet.sessions.remove(lost) {
+            session.finish().await;
+        }
+        Ok(look.missed.remove(lost).filter(|why| why.obstacle().is_none()).map(|why| why.fault(lost)))
     }
 
     /// Tries again to reach the hosts that did not answer. Each may take as long as `limit`.

@@ -33,7 +33,7 @@ mod tunnel;
 
 pub use agents::{Agents, Build};
 pub use connect::{Missed, connect_all};
-pub use connect::{NoSession, Options, connect_each, log_in};
+pub use connect::{NoSession, Options, connect_each, is_silent, log_in};
 pub use denied::{DenialReason, Denied};
 pub use elevation::Elevation;
 pub use failure::{Bootstrap, SessionError};

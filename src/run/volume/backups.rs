@@ -42,6 +42,12 @@ impl<'a> Backups<'a> {
         Self { connections, catalog, target, read: BTreeMap::new() }
     }
 
+    /// The same with a list that was read already.
+    pub(super) fn knowing(mut self, repository: NodeName, listed: Option<Value>) -> Self {
+        self.read.extend(listed.map(|listed| (repository, Ok(listed))));
+        self
+    }
+
     /// Those that a node has made, also under its earlier names. The oldest comes first.
     pub(crate) async fn of(&mut self, node: &NodeName, volume: &str) -> Result<Vec<Listed>, Fault> {
         let (state, mut all) = (self.catalog.states.get(node), Vec::new());

@@ -1,19 +1,25 @@
 //! `skep volume restore --lost NODE`.
 
 use skep_agent::backup::Purpose;
-use skep_event::Command;
+use skep_agent::backup::places::repository_name;
+use skep_event::{Command, Event};
+use skep_exec::apply::backup::listed_snapshots;
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
-use skep_volumes::restore::{self, Restore};
-use skep_volumes::take_over;
+use skep_volumes::restore::{self, Restore, Route};
+use skep_volumes::snapshots::Listed;
+use skep_volumes::{Catalog, take_over};
 
 use super::backups::{self, Backups};
 use super::catalog::{self, Wanted};
 use super::restore::{Selection, carry_out, choose};
 use super::with_backups;
+use crate::run::Run;
+use crate::run::connections::Connections;
 use crate::run::failure::Failure;
-use crate::run::inputs::known_nodes;
+use crate::run::inputs::{choices, known_nodes};
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 
@@ -27,9 +33,23 @@ pub(crate) async fn run(
 ) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
     let target = backups::target(&inventory, selection.target)?;
-    let mut flow = Workflow::begin(common, &inventory, Command::VolumeRestore, wanted.on.as_slice()).await?;
-    flow.run.words = words;
-    let catalog = catalog::read_for(flow.connections(), &Wanted { target, ..Wanted::default() }).await;
+    known_nodes(&inventory, wanted.on.as_slice(), |unknown| format!("the inventory has no node {unknown}"))?;
+    let run =
+        Run::begin(common, &inventory, choices(common, &Default::default()), Command::VolumeRestore, true)?;
+    let mut flow = Workflow::open(Run { words, lost: Some(lost.clone()), ..run }, true).await?;
+    // A node that is off takes seconds to fail, and so does the reading of its backups.
+    let reading = Box::pin(read(flow.connections(), lost, wanted, selection, target));
+    let (silence, mut found) = tokio::join!(flow.run.confirm_loss(lost), reading);
+    let mut answers = false;
+    if let Some(fault) = silence? {
+        (flow.run.sink)(Event::Unreachable { node: lost.clone(), fault: fault.clone(), obstacle: None });
+        flow.fleet.unreachable.insert(lost.clone(), fault);
+    } else if inventory.node(lost).is_some() {
+        answers = true;
+        flow.run.look_for_missing(&mut flow.fleet, common.connect_timeout, true).await?;
+        found = Box::pin(read(flow.connections(), lost, wanted, selection, target)).await;
+    }
+    let Copies { catalog, chosen, warnings } = found;
     if !catalog.states.contains_key(lost)
         && let Err(unknown) = known_nodes(&inventory, std::slice::from_ref(lost), |name| {
             format!("neither the inventory nor the backups have a node `{name}`")
@@ -38,14 +58,10 @@ pub(crate) async fn run(
         flow.connections().leave().await;
         return Err(unknown);
     }
-    let answers = flow.fleet.hosts.contains_key(lost) || flow.fleet.obstacles.contains_key(lost);
     if let Some(refusal) = take_over::refusal(&catalog, lost, answers) {
         flow.show(&Plan::refused(vec![refusal]));
         return Ok(flow.end().await);
     }
-    let routes = take_over::routes(&catalog, lost, wanted.on.as_ref());
-    let mut backups = Backups::new(flow.connections(), &catalog, target);
-    let (chosen, warnings) = choose(&mut backups, &catalog, routes, wanted, selection).await;
     let (mut plan, parts) = restore::plans(&catalog, wanted, chosen);
     let parts = with_backups_last(&parts);
     plan.phases = Plan::of(
@@ -59,6 +75,30 @@ pub(crate) async fn run(
     }
     carry_out(&mut flow, wanted, plan, &parts).await;
     Ok(flow.end().await)
+}
+
+/// The backup of each volume of the lost node, and where it goes.
+struct Copies {
+    catalog: Catalog,
+    chosen: Vec<Result<(Route, Listed), Finding>>,
+    warnings: Vec<Finding>,
+}
+
+async fn read(
+    connections: Connections<'_>,
+    lost: &NodeName,
+    wanted: &Restore,
+    selection: &Selection,
+    target: usize,
+) -> Copies {
+    let repository = NodeName(repository_name(&lost.0, target));
+    let list = async { listed_snapshots(catalog::reader(connections)?, &repository).await.ok() };
+    let of_target = Wanted { target, ..Wanted::default() };
+    let (catalog, listed) = tokio::join!(catalog::read_for(connections, &of_target), list);
+    let routes = take_over::routes(&catalog, lost, wanted.on.as_ref());
+    let mut backups = Backups::new(connections, &catalog, target).knowing(repository, listed);
+    let (chosen, warnings) = choose(&mut backups, &catalog, routes, wanted, selection).await;
+    Copies { catalog, chosen, warnings }
 }
 
 /// No service should stay down while another one gets its first backup.

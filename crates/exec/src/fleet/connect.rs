@@ -4,6 +4,7 @@ mod here;
 mod missed;
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -139,6 +140,16 @@ pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<skep_
     skep_ssh::connect(&target, &ssh_options(options, sink))
         .await
         .map_err(|error| Missed::of(node, &error).no_session.into())
+}
+
+/// Whether nothing at the address of a node reacts in this time. Even a busy kernel does so at once. False if the way to the
+/// node may be longer: through a name, another host or a search.
+pub async fn is_silent(node: &Node, limit: Duration) -> bool {
+    let Ok(target) = SshConfig::of_user().target(given(node)).await else { return false };
+    let (Route::Direct, None, Ok(address)) = (&target.route, &node.mac, target.host.parse::<IpAddr>()) else {
+        return false;
+    };
+    tokio::time::timeout(limit, tokio::net::TcpStream::connect((address, target.port))).await.is_err()
 }
 
 fn ssh_options(options: &Options, sink: &Sink) -> skep_ssh::Options {
