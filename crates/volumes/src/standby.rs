@@ -126,7 +126,7 @@ impl<'c> Standby<'c> {
     pub(super) fn receiver(&self) -> Result<&NodeName, Finding> {
         match self.others.first() {
             Some((node, None | Some(Obstacle::Image | Obstacle::Unread | Obstacle::Path(_)))) => Ok(node),
-            _ => Err(self.nobody()),
+            _ => Err(self.lack_of_a_node()),
         }
     }
 
@@ -146,7 +146,7 @@ impl<'c> Standby<'c> {
             // A node that does not answer has a finding of its own.
             let is_known = !matches!(self.others.first(), Some((_, None | Some(Obstacle::Unread))));
             return is_known
-                .then(|| Finding::warning(self.nobody().message).remedy(self.help()))
+                .then(|| Finding::warning(self.lack_of_a_node().message).remedy(self.help()))
                 .map(|finding| self.with_cure(finding));
         }
         let message = format!(
@@ -197,7 +197,7 @@ impl<'c> Standby<'c> {
         self.specs().all(|spec| Need::of(spec, &self.catalog.swarm).is_exact())
     }
 
-    fn nobody(&self) -> Finding {
+    fn lack_of_a_node(&self) -> Finding {
         let causes = self
             .others
             .iter()

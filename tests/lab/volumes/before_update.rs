@@ -22,19 +22,40 @@ const KEYS: &str = "/etc/ssh/skep-backup.keys";
 
 pub(super) fn run() {
     let bench = &lab("update", None);
-    set_up(bench);
+    set_up(bench, "", "images: {web/db: update}, page: true");
     skep(bench, WAY_BACK).exits(6).prints("has no backup from before an update");
     by_tag(bench);
     by_commit(bench);
 }
 
-fn set_up(bench: &Bench) {
+pub(super) fn of_a_project() {
+    let bench = &lab("project", None);
+    set_up(bench, "compose_on: n2", "");
+    let page = "cat /var/lib/docker/volumes/web_db/_data/page";
+    publish(bench, "2", "2");
+    while_backups_fail(bench, || {
+        push(bench, "2", "");
+        skep(bench, "serve now").exits(1).prints("waits for a backup on n2");
+        assert_eq!(bench.on("n2", page), "first\n");
+    });
+    skep(bench, "serve now").exits(0);
+    assert_eq!(bench.on("n2", page), "by-2\n");
+    let advice = skep(bench, WAY_BACK).exits(6).stdout;
+    let image = advice.split('`').find_map(|code| code.strip_prefix("image: ")).expect(&advice);
+    fs::write(bench.file("web.yml"), STACK.replace("IMAGE", image).replace("LABELS", "")).unwrap();
+    skep(bench, "up").exits(0);
+    skep(bench, WAY_BACK).exits(0);
+    assert_eq!(bench.on("n2", page), "first\n");
+}
+
+/// Takes further keys of the stack and of `serve`.
+fn set_up(bench: &Bench, stack: &str, serve: &str) {
     let nas = bench.address(NAS);
     bench.on(NAS, "apt-get update -q && apt-get install -qy --no-install-recommends git && git init -qb main --bare /srv/home.git");
     let sections = format!(
-        "engine: {{options: {{insecure-registries: ['{nas}:5000']}}}}\nstacks: {{web: {{files: [web.yml]}}}}\n\
+        "engine: {{options: {{insecure-registries: ['{nas}:5000']}}}}\nstacks: {{web: {{files: [web.yml], {stack}}}}}\n\
          backup: {{to: nodes, password: {{file: backup.password}}, volumes: {{web_db: {{every: 24h}}}}}}\n\
-         serve: {{on: n1, every: 1h, repository: 'root@{nas}:/srv/home.git', images: {{web/db: update}}, page: true}}\n"
+         serve: {{on: n1, every: 1h, repository: 'root@{nas}:/srv/home.git', {serve}}}\n"
     );
     bench.inventory(&NODES, &sections);
     publish(bench, "latest", "1");

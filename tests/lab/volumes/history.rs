@@ -256,7 +256,7 @@ pub(super) fn left() {
 pub(super) fn earlier_versions() {
     let bench = &store::lab("earlier", 3, None);
     store::write(bench, "web.yml", VOLUME);
-    for version in ["30cc4c6", "6e1bfe21"] {
+    for version in ["30cc4c6", "6e1bfe21", "126f625a"] {
         let archive =
             format!("{}/tests/fixtures/volumes/repositories-{version}.tar.gz", env!("CARGO_MANIFEST_DIR"));
         bench.copy(archive.as_ref(), NAS, "/srv/archive");

@@ -5,6 +5,7 @@ use std::fs;
 use super::skep;
 use super::standby::{HELD, NODES, copied, lab, sections, write_page};
 use super::store::{RESTIC, flash_again, shows, switch_off};
+use crate::addresses::power_cut;
 use crate::support::{Bench, Run};
 
 fn up_with(bench: &Bench, keys: &str) -> Run {
@@ -90,4 +91,24 @@ pub(super) fn members() {
     switch_off(bench, "n2");
     skep(bench, "volume restore --lost cellar").exits(0);
     shows(bench, "n1", "web_db", "second");
+}
+
+pub(super) fn new_address() {
+    let bench = &lab("address", None);
+    up_with(bench, "").exits(0);
+    skep(bench, "volume backup web_db").exits(0);
+    let first = backups(bench);
+
+    let old = bench.address("n4");
+    let new = bench.ip(114);
+    bench.on("n4", &format!("sed -i 's|{old}/|{new}/|' /etc/network/interfaces; sync"));
+    power_cut(bench, &["n4"]);
+    let text = fs::read_to_string(bench.inventory_path()).unwrap();
+    fs::write(bench.inventory_path(), text.replace(&old, &new)).unwrap();
+    skep(bench, "up --accept-new-host-keys").exits(0).never("begin again");
+    skep(bench, "plan --exit-code").exits(0);
+    write_page(bench, "n2", "second");
+    skep(bench, "volume backup web_db").exits(0);
+    assert_eq!(backups(bench)[..1], first);
+    assert_eq!(bench.on("n1", &copied("n2")), "second\n");
 }

@@ -233,10 +233,8 @@ impl Life {
         plan.steps().take(done).for_each(|(_, step)| self.home.execute(step));
         self.note(format!("{command} ({done} of {all} steps): {}", steps(&plan)));
         self.check_start(command);
-        plan.refusals
-            .first()
-            .or(plan.problems.first().filter(|_| command.contains("--lost")))
-            .map(|refusal| refusal.help())
+        let problem = if command.contains("--lost") { plan.problems.first() } else { None };
+        plan.refusals.first().or(problem).map(|refusal| refusal.help())
     }
 
     /// The service never starts on files that are older than its newest backup.
@@ -300,9 +298,10 @@ impl Life {
     /// The machines that are off stay off.
     fn recover(&mut self) {
         // A lost disk and a holder that is off are two faults.
-        let off = self.any(|_, it| it.is_member && !it.is_on).filter(|_| self.home.target == Target::Nodes);
-        if let Some(at) =
-            off.filter(|at| self.home.labels.get(&self.home.machines[*at].node) != Some(&Place::Here))
+        let off = self.any(|_, it| it.is_member && !it.is_on);
+        if self.home.target == Target::Nodes
+            && let Some(at) =
+                off.filter(|at| self.home.labels.get(&self.home.machines[*at].node) != Some(&Place::Here))
         {
             self.home.machines[at].is_on = true;
         }

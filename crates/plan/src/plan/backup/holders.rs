@@ -80,7 +80,9 @@ impl<'a> Assigner<'a> {
         }
         self.give(name, &holder.name);
         // A move was killed before it had removed the old files.
-        if let Some(old) = closed.filter(|_| self.view.hosts.contains_key(&holder.name)) {
+        if let Some(old) = closed
+            && self.view.hosts.contains_key(&holder.name)
+        {
             self.move_from(name, old);
         }
         true
