@@ -11,6 +11,7 @@ pub(crate) mod daemon;
 pub(crate) mod forward;
 mod git;
 mod images;
+mod jobs;
 pub(crate) mod journal;
 mod lease;
 mod listener;

@@ -99,6 +99,7 @@ async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
     let mut named = Vec::new();
     loop {
         let mut missing = Assessment::of_all(&manager.task_snapshot().await?);
+        missing.retain(|one| !one.is_scheduled());
         missing.retain(|one| !one.health.is_well());
         // A task may fail until its database runs.
         let starts = missing.iter().any(|one| one.health.condition == Condition::Starting);

@@ -13,13 +13,14 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{Finding, membership};
 use skep_plan::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, needs_agents};
 use skep_plan::plan::{Action, Plan, Step};
+use skep_stack::jobs;
 
 pub(crate) use instructions::{Instructions, SecretIs, page_address};
 
 use super::options::Caller;
 use super::workflow::Workflow;
 use crate::run::connections::Connections;
-use crate::run::execute;
+use crate::run::{execute, manager};
 
 /// What the hosts have, and the plan that follows from it.
 #[derive(Default)]
@@ -149,6 +150,13 @@ impl Setup {
         }
         let mut plan = serve::plan(&input);
         plan.problems.extend(faults.into_iter().map(|(node, fault)| serve::problem(&node, fault)));
+        if inventory.serve.is_none()
+            && !plan.is_empty()
+            && let Some(manager) = manager::of(run, connections.fleet)
+            && let Ok(swarm) = manager.job_snapshot().await
+        {
+            plan.warn(jobs::unserved(&swarm, inventory));
+        }
         Self { installed, plan }
     }
 

@@ -29,7 +29,7 @@ use super::reconcile::Scope;
 use super::senders::{Subject, Webhook};
 use super::standby::{self, Duty};
 use super::watcher::Watcher;
-use super::{Installation, RUNTIME, STATE, forward, installed};
+use super::{Installation, RUNTIME, STATE, forward, installed, jobs};
 use crate::run::exit;
 use crate::run::failure::Failure;
 
@@ -119,7 +119,7 @@ pub(crate) async fn run() -> Result<u8, Failure> {
             watcher.run(test, || locked(&daemon.last).clone()).await;
         }
     };
-    tokio::join!(watch, update(&daemon, &journal, asked));
+    tokio::join!(watch, update(&daemon, &journal, asked), jobs::run(&daemon.installation, &journal));
     Ok(exit::OK)
 }
 

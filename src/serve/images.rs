@@ -72,7 +72,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         let tried = known.filter(|known| known.digest == *digest).map(|known| &known.state);
         let case = Case {
             rule: rule(policy, service),
-            may_change: is_open && !is_paused(&ledger, service),
+            may_change: is_open && !is_paused(&ledger, service) && !service.has_open_run(),
             again: reconciler.scope.again,
         };
         // The list of a tag also changes if only the image for another architecture is new.

@@ -65,6 +65,7 @@ fn guides() {
     laptop.run(&format!("echo '{}' >>.ssh/authorized_keys", key.trim()));
     follow("serve", "The first push");
     follow("messages", "");
+    follow("jobs", "");
 
     let old = bench.address(BOARDS[2]);
     let new = bench.ip(113);

@@ -34,6 +34,7 @@ mod home;
 mod hooks;
 mod import;
 mod interrupted;
+mod jobs;
 mod journey;
 mod laptop;
 mod leaving;
@@ -41,9 +42,11 @@ mod lifecycle;
 mod limit;
 mod lives;
 mod members;
+mod metrics;
 mod obstacles;
 mod odd_managers;
 mod only_own;
+mod phone;
 mod placed;
 mod plugins;
 mod power;
@@ -97,6 +100,8 @@ fn main() -> ExitCode {
         systems::trials(),
         watch::trials(),
         serve::trials(),
+        jobs::trials(),
+        metrics::trials(),
         members::trials(),
         advised::trials(),
         bare::trials(),

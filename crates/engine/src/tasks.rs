@@ -1,7 +1,8 @@
 //! Reads what the swarm runs, and waits until it runs again after a drain.
 
-use serde_json::Value;
-use skep_docker::{Member, Network, SwarmSnapshot, Task, read_all};
+use serde_json::{Value, json};
+use skep_docker::{Config, Member, Network, Spec, SwarmSnapshot, Task, read_all};
+use skep_stack::jobs::RECORD_LABEL;
 use skep_stack::recovery::{self, Running};
 
 use super::{Api, Engine, Error};
@@ -20,7 +21,16 @@ impl Api {
         if swarm.tasks.iter().any(Task::is_unallocated) {
             swarm.networks = self.swarm_networks().await?;
         }
+        if swarm.specs().any(Spec::is_scheduled) {
+            swarm.configs = self.configs_with(RECORD_LABEL).await?;
+        }
         Ok(swarm)
+    }
+
+    /// The configs with a label: `key`, or `key=value`.
+    pub async fn configs_with(&self, label: &str) -> Result<Vec<Config>, Error> {
+        let filters = super::query(&json!({ "label": [label] }).to_string());
+        self.objects("list the configs", &format!("/configs?filters={filters}")).await
     }
 
     /// The members of the swarm.

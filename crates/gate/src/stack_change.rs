@@ -7,6 +7,7 @@ use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_stack::compare::{Difference, compare_services};
 use skep_stack::health::Assessment;
 use skep_stack::image_needs::{self, Need, Needs};
+use skep_stack::jobs;
 use skep_stack::local_files::data_of;
 use skep_stack::pins::{self, NewLabel, Pin};
 use skep_stack::placement::eligible;
@@ -52,7 +53,8 @@ impl StackChange {
                     format!("the last change of {} pinned it to its data, and that stays", now.name());
                 planned.shown.warnings.push(advice(message, "for an earlier version, deploy its files"));
             }
-            let restarts = restarts || now.template().restarts() != spec.template().restarts();
+            let restarts =
+                restarts || spec.is_scheduled() || now.template().restarts() != spec.template().restarts();
             let name = now.name().to_owned();
             planned.shown.services.push(ServicePlan {
                 name,
@@ -68,6 +70,7 @@ impl StackChange {
             });
             stacks.insert(service.labels().stack());
         }
+        jobs::add_next_runs(&mut planned.shown, planned.work.iter().map(|work| &work.spec), swarm.at);
         planned.shown.stack = match Vec::from_iter(stacks)[..] {
             [Some(only)] => only.to_owned(),
             _ => "*".to_owned(),
@@ -222,7 +225,9 @@ fn changed(work: &ServiceChange, swarm: &SwarmSnapshot) -> Disruption {
         let last = swarm.tasks_of(service).max_by_key(|task| task.created());
         one.runs_on.extend(names(last.and_then(|task| swarm.member_of(task))));
     }
-    one.stops_on = if work.restarts || work.replace || one.shrinks() {
+    one.stops_on = if jobs::runs_now(next) {
+        Nodes::new()
+    } else if work.restarts || work.replace || one.shrinks() {
         one.runs_on.clone()
     } else {
         &one.runs_on - &names(eligible(next, &swarm.members))

@@ -81,7 +81,12 @@ pub fn import(stack: &str, swarm: &SwarmSnapshot) -> Result<Imported, Box<Findin
         let key = writer.own_key(spec.name()).ok_or_else(|| misnamed(spec.name(), stack))?;
         // A deployment pins the service to its volumes again, wherever they are then.
 
-        let usual = without_defaults(&pins::unpinned(spec), &names, &[COMMIT, RESUMED], str::to_owned);
+        let usual = without_defaults(
+            &pins::unpinned(spec),
+            &names,
+            &[COMMIT, RESUMED, skep_docker::JOB_TASKS],
+            str::to_owned,
+        );
         services.push((key, writer.service(key, spec, usual.json())));
     }
     Ok(writer.finish(Part::map(services), Part::Absent))

@@ -85,6 +85,12 @@ fn show(key: &str, value: &str) -> String {
     if COMMANDS.contains(&key) {
         return masked_arguments(&serde_json::from_str::<Vec<String>>(value).unwrap_or_default()).join(" ");
     }
+    // A job has the number of its tasks twice: at once, and in all.
+    if let ("deploy.replicas", Some((at_once, in_all))) = (key, value.split_once(' '))
+        && at_once == in_all
+    {
+        return in_all.to_owned();
+    }
     let last = key.rsplit('.').next().unwrap_or(key);
     let is_own_name =
         ["environment.", "labels.", "options", "Options."].iter().any(|part| key.contains(part));

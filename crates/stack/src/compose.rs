@@ -40,6 +40,10 @@ pub fn check(project: &mut Project) -> Stack {
     let (stack, problems) = convert(project, &project.name);
     project.problems.extend(problems.into_iter().filter(Diagnostic::is_error));
     project.problems.retain(|problem| !problem.of_swarm);
+    for job in stack.services.iter().filter(|service| service.spec().is_scheduled()) {
+        let message = format!("`{}` has a schedule, but skep runs jobs only in the swarm", job.key);
+        project.problems.push(Diagnostic::error(&job.place, message, "move it to a stack of the swarm"));
+    }
     for service in project.root.nearest("services").entries() {
         if service.value.get("image").is_none()
             && service.value.get("build").is_some()

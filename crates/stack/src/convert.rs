@@ -13,6 +13,7 @@ mod networks;
 mod ports;
 mod read;
 mod refused;
+mod schedule;
 mod security;
 mod service;
 mod templates;

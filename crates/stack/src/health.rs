@@ -9,6 +9,7 @@ use skep_base::words::count;
 use skep_docker::{Member, Service, SwarmSnapshot, Task, TaskState};
 use skep_plan::cluster::{AVAILABILITY_LABEL, Finding, NextCommand};
 
+use super::jobs::Job;
 use super::pins;
 use super::placement::{Unfit, eligible, may_start_on, unfit};
 use super::replicas::{NEXT_TRY, Replica, Replicas};
@@ -62,9 +63,17 @@ impl ServiceHealth {
         self.condition >= Condition::Stopped
     }
 
+    /// Whether it is a job between two runs. Its reason has its last result and its next time.
+    pub fn rests(&self) -> bool {
+        self.wanted == 0
+            && !self.reason.is_empty()
+            && matches!(self.condition, Condition::Finished | Condition::Failed)
+    }
+
     /// `2/3 running: non-zero exit (1)`, or `finished, 1 task`.
     pub fn summary(&self) -> String {
         match self.condition {
+            _ if self.rests() => self.reason.clone(),
             Condition::Finished => format!("finished, {}", count(self.wanted, "task")),
             Condition::Running if !self.reason.is_empty() => self.reason.clone(),
             Condition::Running => format!("{}/{} running", self.running, self.wanted),
@@ -115,8 +124,16 @@ impl Assessment {
         matches!(self.cause, Cause::Abandoned(_))
     }
 
+    /// Whether it is a job with a schedule. No command waits for its runs.
+    pub fn is_scheduled(&self) -> bool {
+        matches!(self.cause, Cause::Scheduled(_))
+    }
+
     /// What to report. None unless somebody has to act.
     pub fn finding(&self) -> Option<Finding> {
+        if let Cause::Scheduled(finding) = &self.cause {
+            return finding.as_deref().cloned();
+        }
         self.health.needs_help().then(|| self.finding_with(self.health.summary()))
     }
 
@@ -163,6 +180,9 @@ pub fn is_shut_down(swarm: &SwarmSnapshot) -> bool {
 
 impl Replicas<'_> {
     pub(super) fn assess(&self) -> Assessment {
+        if let Some(job) = Job::of(self.service, self.swarm) {
+            return Assessment { health: job.health(), cause: Cause::Scheduled(job.finding().map(Box::new)) };
+        }
         let cause = self.stopped_update().unwrap_or_else(|| self.cause_in_tasks());
         let health = ServiceHealth {
             service: self.service.name().to_owned(),
@@ -278,7 +298,7 @@ impl Replicas<'_> {
     }
 
     /// Why no member can get a task. None if something else says so.
-    fn why_no_place(&self) -> Option<NoPlace> {
+    pub(super) fn why_no_place(&self) -> Option<NoPlace> {
         let spec = self.service.spec();
         let fitting = eligible(spec, &self.swarm.members);
         if is_shut_down(self.swarm) {

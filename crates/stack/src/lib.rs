@@ -19,6 +19,7 @@ pub mod hosts;
 pub mod image;
 pub mod image_needs;
 pub mod image_store;
+pub mod jobs;
 pub mod kept_plugins;
 pub mod listeners;
 pub mod load;

@@ -18,7 +18,7 @@ use super::compare::{Change, Difference, compare_services};
 use super::convert::{Service, Stack};
 use super::health::{Assessment, Condition};
 
-use super::{check, features, pins, placement, slow_stop, style};
+use super::{check, features, jobs, pins, placement, slow_stop, style};
 
 /// What a registry reports about an image.
 #[derive(Debug, Clone, PartialEq)]
@@ -164,6 +164,7 @@ pub fn plan(
     created.retain(|service| options.includes(service) && observed.service(&service.name).is_none());
     planned.shown.warnings.extend(style::advice(&created));
     planned.remove = services_not_in_files(stack, observed, options, &mut planned.shown);
+    jobs::add_next_runs(&mut planned.shown, planned.work.iter().map(|work| &work.spec), observed.at);
     check::ports(observed, &mut planned);
     planned
 }
@@ -181,7 +182,7 @@ impl Planned {
             let Difference { mut changes, mut restarts, replaces } =
                 compare_services(running.spec(), &work.spec, &network_names(observed));
             let assessment = Assessment::of(running, observed);
-            if assessment.is_abandoned() && !restarts {
+            if assessment.is_abandoned() && !restarts && !replaces {
                 work.spec.keep_tasks(running.spec());
                 work.spec.force_update();
                 let state = Some("given up by the swarm".to_owned());
@@ -195,13 +196,13 @@ impl Planned {
             let health = assessment.health;
             if changes.is_empty() {
                 self.shown.services.push(ServicePlan { fate: ServiceAction::Unchanged, ..shown });
-                if !health.is_well() {
+                if !health.is_well() && !work.spec.is_scheduled() {
                     self.shown.unsettled.push(health);
                     self.unsettled.push(running.clone());
                 }
                 return;
             }
-            if !restarts {
+            if !restarts && !replaces {
                 work.spec.keep_tasks(running.spec());
             }
             let allowed = placement::eligible(&work.spec, &observed.members);
@@ -218,6 +219,7 @@ impl Planned {
         self.shown.services.push(shown);
         check::scheduling(&work, observed, &mut self.shown);
         self.shown.warnings.extend(taken_back(&work, observed));
+        self.shown.warnings.extend(jobs::unscheduled(&work));
         self.work.push(work);
     }
 }

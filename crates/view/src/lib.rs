@@ -2,6 +2,7 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
+pub mod metrics;
 pub mod notify;
 pub mod report;
 pub mod web;

@@ -1,7 +1,7 @@
 //! Serves the live page, and decides who may see it.
 //!
 //! Everything has one address, and differs by its query: the page, `?events` for its stream, `?update` for one update
-//! and `?ping`. So the page needs no path of its own, and works below any path of a proxy.
+//! and `?ping`. So the page needs no path of its own, and works below any path of a proxy. Only `/metrics` has one.
 
 mod access;
 mod connections;
@@ -44,7 +44,17 @@ pub struct LogRequest {
 
 /// Serves the page. Never returns.
 pub async fn serve(socket: TcpListener, access: Access, feed: Feed) {
+    serve_with_metrics(socket, access, feed, watch::channel(None).1).await;
+}
+
+/// The same with the text for `/metrics`, which is None until the first check has ended.
+pub async fn serve_with_metrics(
+    socket: TcpListener,
+    access: Access,
+    feed: Feed,
+    metrics: watch::Receiver<Option<String>>,
+) {
     let gate = access::Gate::new(access, socket.local_addr().ok().map(|address| address.ip()));
-    let server = Arc::new(server::Server::new(gate, feed));
+    let server = Arc::new(server::Server::new(gate, feed, metrics));
     accept(socket, |stream, from| Arc::clone(&server).converse(stream, from)).await;
 }

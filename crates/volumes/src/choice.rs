@@ -39,7 +39,14 @@ pub fn plan(catalog: &Catalog, choice: &Choice) -> Plan {
 /// Warns if skep knows of data that are newer than the chosen ones.
 fn better_data(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> Option<Finding> {
     let found = catalog.whereabouts(volume);
+    // A job has no volume before its first run.
+    let is_unmade = |own| {
+        catalog.answers(own)
+            && catalog.volume(own, volume).is_none()
+            && catalog.newest_backup(volume).is_none()
+    };
     let place = match &found {
+        Whereabouts::OnItsNode(own) if is_unmade(own) => return None,
         Whereabouts::OnItsNode(own) | Whereabouts::OnOtherNode(own) | Whereabouts::Away(own, _)
             if own != node =>
         {

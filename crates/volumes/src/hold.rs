@@ -93,7 +93,7 @@ impl<'c> Hold<'c> {
     /// would run a job again.
     pub(super) fn can_pin(&self, service: &Service) -> bool {
         let spec = service.spec();
-        !spec.is_global() && !spec.is_job() && self.catalog.swarm.occupied_by(service).len() < 2
+        !spec.is_global() && !spec.runs_at_each_update() && self.catalog.swarm.occupied_by(service).len() < 2
     }
 
     /// Fails if a service cannot follow the volumes. `advice` says what the user can do about that instead.

@@ -101,9 +101,10 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     if let Some((finding, is_whole)) = stopped
         && busy.nodes.is_empty()
     {
-        use ProblemKind::{Crashes, FewTasks, FloatingAddress, NoTask, NotAsCommitted};
+        use ProblemKind::{Crashes, FewTasks, FloatingAddress, JobFailed, NoTask, NotAsCommitted};
         problems.retain(|it| {
-            !is_whole || ![NoTask, FewTasks, Crashes, FloatingAddress, NotAsCommitted].contains(&it.kind)
+            !is_whole
+                || ![NoTask, FewTasks, Crashes, FloatingAddress, JobFailed, NotAsCommitted].contains(&it.kind)
         });
         problems.insert(0, Problem::new(ProblemKind::Differs, Subject::Swarm, finding));
     }

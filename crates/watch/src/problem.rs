@@ -47,6 +47,8 @@ pub enum ProblemKind {
     Crashes,
     /// A service has fewer tasks than it should.
     FewTasks,
+    /// The last run of a job with a schedule has not succeeded, or the next one is overdue.
+    JobFailed,
     /// The certificate of a node was not renewed, and ends within 14 days.
     Certificate,
     /// The last backup of the volumes of a node, or its weekly test, has failed.

@@ -72,6 +72,8 @@ pub fn deployments(swarm: &SwarmSnapshot) -> Vec<Deployment> {
         })
     };
     let mut services: Vec<_> = swarm.services.iter().map(|service| (began(service), service)).collect();
+    // Each run of a job replaces what the swarm knows of its last change.
+    services.retain(|(_, service)| service.run_number() == 0 || service.previous().is_some());
     services.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
     let deployment = |(at, service): (_, &Service)| {
         let spec = service.spec();

@@ -13,6 +13,7 @@ use skep_gate::{Allowed, Origin, StackChange, anonymous};
 use skep_inventory::model::NodeName;
 use skep_plan::plan::layout::Layout;
 use skep_stack::convert::{Service, Stack};
+use skep_stack::jobs::cronjob;
 
 use skep_stack::addresses;
 use skep_stack::load::Project;
@@ -119,12 +120,13 @@ impl<'a> Prepared<'a> {
         };
         let if_changed =
             served::is_served(connections.run, &wanted.name).then(|| served::about_change(&wanted.name));
-        let notes =
-            logins.warnings().into_iter().chain(served::about_untracked(connections.run, read)).collect();
+        let (with_jobs, mut notes) = cronjob::adopted(wanted, connections.run.inventory, observed, options);
+        notes.extend(logins.warnings());
+        notes.extend(served::about_untracked(connections.run, read));
         let facts =
             DeploymentFacts { images, versions, notes, if_changed, is_held, ..DeploymentFacts::default() };
         let mut deployment = Deployment {
-            stack: wanted,
+            stack: &with_jobs,
             swarm: observed,
             inventory: connections.run.inventory,
             options,

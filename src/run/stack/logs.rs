@@ -87,6 +87,9 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
     }
     let mut merged = MergedLogs::new(opened, range, arguments.grep.clone(), (manager, Arc::clone(&observed)));
     merged.ends = ends;
+    for service in &services {
+        merged.add_runs(service, range).await?;
+    }
     let printer = common.printer();
     let print = |lines: Vec<LogLine>| {
         lines.iter().for_each(|line| printer.result(&shown(line, arguments, &observed, &printer)))
@@ -148,7 +151,8 @@ async fn of_project(
 /// Fails if the engine has not sent the last line of a task.
 fn check_ends(ends: &LogEnds, services: &[&Service], swarm: &SwarmSnapshot) -> Result<(), Failure> {
     let mut damaged = Vec::new();
-    for service in services {
+    // The container of a job may be removed while its log is read.
+    for service in services.iter().filter(|service| !service.spec().is_scheduled()) {
         for task in swarm.tasks_of(service).filter(|task| ends.misses(task.id())) {
             let node = swarm.member_of(task).map_or("?", Member::name);
             damaged.push(format!("{}@{node}", task_name(service.name(), task)));

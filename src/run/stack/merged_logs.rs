@@ -9,8 +9,9 @@ use futures_util::stream::{self, BoxStream, SelectAll};
 use jiff::Timestamp;
 use regex_lite::Regex;
 use skep_base::words::list;
-use skep_docker::{Member, SwarmSnapshot};
-use skep_exec::apply::stack::{Line, LogRange, Logs, Manager};
+use skep_docker::{Member, Service, SwarmSnapshot};
+use skep_engine::Error;
+use skep_exec::apply::stack::{Line, LogRange, Logs, Manager, StoredLine};
 use skep_stack::tasks::task_name;
 use skep_watch::details::LogLine;
 use tokio::time::{Instant, sleep_until};
@@ -52,6 +53,8 @@ pub(crate) struct MergedLogs {
     /// The name and the node of each task, by its ID.
     origins: BTreeMap<String, (String, String)>,
     lines: Vec<LogLine>,
+    /// The time of the last stored line of each job. Its container outlasts the run by a moment.
+    stored_until: BTreeMap<String, Timestamp>,
     /// The lines that must still come, as far as they are known.
     pub(super) ends: LogEnds,
 }
@@ -83,8 +86,35 @@ impl MergedLogs {
             silence,
             origins: BTreeMap::new(),
             lines: Vec::new(),
+            stored_until: BTreeMap::new(),
             ends: LogEnds::default(),
         }
+    }
+
+    /// Adds the lines of the last runs, if the service is a job with a schedule.
+    pub(crate) async fn add_runs(&mut self, service: &Service, range: LogRange) -> Result<(), Error> {
+        if !service.spec().is_scheduled() {
+            return Ok(());
+        }
+        let stored = self.manager.apart().stored_logs(service).await?;
+        let newest = stored.iter().flatten().map(|line| line.at).max();
+        self.stored_until.insert(service.name().to_owned(), newest.unwrap_or_default());
+        for lines in stored {
+            let skipped = range.tail.map_or(0, |tail| lines.len().saturating_sub(tail));
+            for StoredLine { at, task, node, text, is_error } in lines.into_iter().skip(skipped) {
+                if range.since <= Some(at) && self.is_wanted(&text) {
+                    self.lines.push(LogLine { at, task, node, text, is_error });
+                }
+            }
+        }
+        if self.follows {
+            self.due = Instant::now() + SORTING;
+        }
+        Ok(())
+    }
+
+    fn is_wanted(&self, text: &str) -> bool {
+        self.wanted.as_ref().is_none_or(|pattern| pattern.is_match(text))
     }
 
     pub(crate) async fn next(&mut self) -> Next {
@@ -130,7 +160,8 @@ impl MergedLogs {
         if !self.follows || is_past || self.lines.is_empty() {
             self.due = Instant::now() + if self.follows { SORTING } else { self.silence.0 };
         }
-        if self.wanted.as_ref().is_none_or(|pattern| pattern.is_match(&line.text)) {
+        let is_stored = self.stored_until.get(service).is_some_and(|until| at <= *until);
+        if self.is_wanted(&line.text) && !is_stored {
             let (task, node) = self.origin(service, &line).await;
             self.lines.push(LogLine { at, task, node, text: line.text, is_error: line.is_error });
         }

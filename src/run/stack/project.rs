@@ -10,7 +10,7 @@ use skep_stack::compose::{self, bind_on_node};
 use skep_stack::convert::{Stack, convert};
 use skep_stack::load::{Project, Request, load_with};
 use skep_stack::placed::bind_placed;
-use skep_stack::{devices, volumes};
+use skep_stack::{devices, jobs, volumes};
 use skep_view::report::{Cue, Printer};
 
 use crate::run::failure::Failure;
@@ -110,6 +110,9 @@ pub(crate) fn with_devices(
     let (mut stack, problems) = convert(&project, &project.name);
     project.problems.extend(problems);
     project.problems.extend(devices::add(&mut stack, &devices));
+    if let Some(inventory) = inventory {
+        project.problems.extend(jobs::complete(&mut stack, inventory));
+    }
     bind_placed(&mut stack, placed);
     (project, stack)
 }

@@ -31,7 +31,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
         let failure =
             Failure::failed(format!("no chosen service of `{}` has a previous version", arguments.stack));
         return Err(
-            failure.help("swarms keep one previous version per service; deploy the old files instead")
+            failure.help("swarms keep one previous version per service, and a job with a schedule only until its next run; deploy the old files instead")
         );
     }
     let connections = flow.connections();

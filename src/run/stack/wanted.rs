@@ -11,6 +11,7 @@ use skep_inventory::Inventory;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{Choices, Host};
 use skep_stack::convert::Stack;
+use skep_stack::jobs;
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
 use skep_stack::plan::{Options, StackPlan};
@@ -204,7 +205,13 @@ fn intended(connections: Connections<'_>, (project, stack): &(Project, Stack)) -
     project::add_warnings_to_plan(connections.run.common, project);
     let view = connections.view();
     if view.membership().standings.values().all(|standing| *standing == NodeStanding::Outside) {
-        return StackPlan::in_new_swarm(stack).into();
+        let mut plan = StackPlan::in_new_swarm(stack);
+        jobs::add_next_runs(
+            &mut plan,
+            stack.services.iter().map(|service| service.spec()),
+            jiff::Timestamp::now(),
+        );
+        return plan.into();
     }
     Part::Intended(Intention::new(
         "stack",

@@ -30,6 +30,7 @@ type Running = Option<(Manager, Arc<SwarmSnapshot>)>;
 
 pub(crate) struct LivePage {
     overviews: watch::Sender<Option<Arc<Overview>>>,
+    metrics: watch::Sender<Option<String>>,
     viewers: watch::Receiver<usize>,
     running: watch::Sender<Running>,
     pause: Duration,
@@ -40,17 +41,20 @@ impl LivePage {
     pub(crate) fn open(socket: TcpListener, access: Access) -> Self {
         let (overviews, running) = (watch::Sender::new(None), watch::Sender::new(None));
         let ((counted, viewers), (logs, requests)) = (watch::channel(0), mpsc::channel(LOGS));
-        tokio::spawn(web::serve(
+        let metrics = watch::Sender::new(None);
+        tokio::spawn(web::serve_with_metrics(
             socket,
             access,
             Feed { overviews: overviews.subscribe(), viewers: counted, logs },
+            metrics.subscribe(),
         ));
         tokio::spawn(answer_requests(requests, running.subscribe()));
-        Self { overviews, viewers, running, pause: SHORTEST }
+        Self { overviews, metrics, viewers, running, pause: SHORTEST }
     }
 
     pub(crate) fn show(&self, overview: Overview, judged: &Judgement) {
         let running = judged.running.as_ref().map(|(manager, swarm)| (manager.apart(), Arc::clone(swarm)));
+        self.metrics.send_replace(Some(judged.reading().metrics()));
         self.running.send_replace(running);
         self.overviews.send_replace(Some(Arc::new(overview)));
     }
@@ -86,8 +90,8 @@ async fn answer_requests(mut requests: mpsc::Receiver<LogRequest>, running: watc
 async fn follow(LogRequest { service, lines }: &LogRequest, running: Running) -> Result<(), String> {
     let (manager, swarm) = running.ok_or("no manager answers, so there are no logs")?;
     let mut projects = swarm.members.iter().flat_map(Note::on_member);
-    let id = match swarm.service(service) {
-        Some(found) => found.id(),
+    let found = match swarm.service(service) {
+        Some(found) => found.clone(),
         None if projects.any(|note| service.starts_with(&format!("{}_", note.name))) => {
             return Err(format!(
                 "only its node has the logs of a Compose project; run `skep stack logs {service}`"
@@ -97,8 +101,9 @@ async fn follow(LogRequest { service, lines }: &LogRequest, running: Running) ->
     };
     let range = LogRange { tail: Some(TAIL), since: None, follow: true };
     let own = manager.apart();
-    let log = logs(own.api(), id, range).await.map_err(|error| error.to_string())?;
+    let log = logs(own.api(), found.id(), range).await.map_err(|error| error.to_string())?;
     let mut merged = MergedLogs::new(vec![(service.clone(), log)], range, None, (manager, swarm));
+    merged.add_runs(&found, range).await.map_err(|error| error.to_string())?;
     loop {
         let next = merged.next().await;
         if !matches!(next, Next::Note(_)) {

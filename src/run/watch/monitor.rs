@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use skep_agent::backup::Presence;
 use skep_agent::backup::folders::is_folder;
 use skep_agent::host::Fault;
 use skep_base::words::list;
@@ -21,7 +22,9 @@ use skep_plan::cluster::{ClusterView, Finding, Severity, floating};
 use skep_stack::addresses;
 use skep_stack::health::Assessment;
 use skep_stack::health::Condition;
+use skep_stack::jobs;
 use skep_stack::ledger::{ImageState, Ledger};
+use skep_view::metrics::{Backups, Reading};
 use skep_view::report::{Overview, Status};
 use skep_watch::details::{NodeDetails, Watcher};
 use skep_watch::{Look, LookInput, Meter, Problem, ProblemKind, Subject, Timeline};
@@ -54,6 +57,19 @@ pub(crate) struct Judgement {
     certificates: BTreeMap<NodeName, Timestamp>,
     standbys: BTreeMap<String, String>,
     backup: Option<Timestamp>,
+    volume_backups: Backups,
+}
+
+impl Judgement {
+    pub(super) fn reading(&self) -> Reading<'_> {
+        Reading {
+            at: self.look.at,
+            status: &self.status,
+            swarm: self.running.as_ref().map(|(_, swarm)| &**swarm),
+            ledger: self.ledger.as_ref(),
+            backups: &self.volume_backups,
+        }
+    }
 }
 
 /// The last look in which a manager answered.
@@ -88,7 +104,7 @@ impl Monitor {
         if let (Some(Ok(observed)), Some(sessions)) = (&running, sessions) {
             self.measure_copies(&view, observed, sessions).await;
         }
-        let look = skep_watch::judge(&LookInput {
+        let mut look = skep_watch::judge(&LookInput {
             at,
             view: &view,
             health: &health,
@@ -98,6 +114,11 @@ impl Monitor {
             ledger: ledger.as_ref().unwrap_or(&none),
         });
         let observed = running.and_then(Result::ok).map(Arc::new);
+        if !is_served
+            && let Some(finding) = observed.as_ref().and_then(|swarm| jobs::unserved(swarm, view.inventory))
+        {
+            look.problems.push(Problem { kind: ProblemKind::Differs, subject: Subject::Swarm, finding });
+        }
         let mut status = status(health, unreachable, &look, observed.as_deref(), &floating::sockets(&view));
         let of_projects = skep_watch::project_services(&view, &observed.clone().unwrap_or_default());
         status.services.extend(of_projects.into_iter().map(|one| one.health));
@@ -120,6 +141,7 @@ impl Monitor {
             running: manager.zip(observed),
             certificates,
             backup: skep_watch::backup(&view),
+            volume_backups: volume_backups(&view),
         }
     }
 
@@ -228,6 +250,19 @@ impl Monitor {
         };
         members.chain(health.missing.iter().map(|node| node.name.clone())).map(details).collect()
     }
+}
+
+fn volume_backups(view: &ClusterView<'_>) -> Backups {
+    let mut backups = Backups::new();
+    for (node, host) in view.hosts {
+        for (volume, entry) in host.facts.backup.iter().flat_map(|backup| &backup.state.volumes) {
+            let was_tried = entry.backup.is_some() || entry.failure.is_some();
+            if was_tried && matches!(entry.presence, Presence::Here | Presence::Restored) {
+                backups.insert((node.clone(), volume.clone()), entry.backup.clone());
+            }
+        }
+    }
+    backups
 }
 
 /// When a problem began, if the swarm knows that.

@@ -37,7 +37,7 @@ pub fn replaces_tasks(running: &Spec, wanted: &Spec) -> bool {
 
 /// Whether both have the same mode. Engines cannot change it.
 pub fn has_same_mode(one: &Spec, other: &Spec) -> bool {
-    mode(&one.json) == mode(&other.json)
+    mode(&one.json) == mode(&other.json) && one.is_scheduled() == other.is_scheduled()
 }
 
 fn mode(spec: &Value) -> Option<&String> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::scheduled::{RunState, take_run};
 use super::{Port, Spec, Task, time};
 use crate::json::{owned, text};
 use crate::{Labelled, Labels};
@@ -21,6 +22,7 @@ pub struct Service {
     update_began: Option<Timestamp>,
     /// The number of the newest run of a job.
     job_run: Option<u64>,
+    scheduled_run: RunState,
     /// It also has the specifications and the ports, which are documents.
     json: Arc<Value>,
 }
@@ -88,8 +90,10 @@ pub enum Rollback {
 }
 
 impl From<Value> for Service {
-    fn from(json: Value) -> Self {
+    fn from(mut json: Value) -> Self {
+        let scheduled_run = take_run(&mut json);
         Self {
+            scheduled_run,
             id: owned(&json["ID"]),
             name: owned(&json["Spec"]["Name"]),
             version: super::version(&json),
@@ -115,6 +119,13 @@ impl Service {
     /// A service that has nothing but its specification, and the one for a rollback.
     pub fn with_specs(spec: &Spec, previous: Option<&Spec>) -> Self {
         Self::from(json!({ "Spec": spec.json(), "PreviousSpec": previous.map(Spec::json) }))
+    }
+
+    /// The same with another specification.
+    #[must_use]
+    pub fn with_spec(mut self, spec: &Spec) -> Self {
+        Arc::make_mut(&mut self.json)["Spec"] = spec.json().clone();
+        self
     }
 
     /// Its ID.
@@ -193,6 +204,16 @@ impl Service {
     /// Whether one of its tasks belongs to its newest run. Only a job has several.
     pub fn is_newest_run(&self, task: &Task) -> bool {
         task.job_run == self.job_run
+    }
+
+    /// The number of the newest run of a job with a schedule.
+    pub fn run_number(&self) -> u64 {
+        self.scheduled_run.number
+    }
+
+    /// Whether it has a schedule, and is not at rest. The tasks of its run may have ended.
+    pub fn has_open_run(&self) -> bool {
+        self.scheduled_run.is_started
     }
 
     /// The ports that it has, with those that the swarm has chosen.

@@ -83,6 +83,11 @@ impl Spec {
         self.has_mode("ReplicatedJob") || self.has_mode("GlobalJob")
     }
 
+    /// Whether it is a job without a schedule.
+    pub fn runs_at_each_update(&self) -> bool {
+        self.is_job() && !self.is_scheduled()
+    }
+
     fn has_mode(&self, mode: &str) -> bool {
         !self.json["Mode"][mode].is_null()
     }

@@ -5,6 +5,8 @@ pub mod change;
 pub(super) mod compare;
 mod deploy;
 mod images;
+mod job_logs;
+mod jobs;
 pub(super) mod logs;
 mod networks;
 mod pins;
@@ -26,6 +28,7 @@ use crate::fleet::HostSession;
 
 pub use deploy::Deploy;
 pub use images::{Resolve, image, images, platform, to_resolve};
+pub use job_logs::StoredLine;
 pub use logs::{Line, LogRange, Logs, logs};
 pub use remove::{clean, clean_as_planned};
 

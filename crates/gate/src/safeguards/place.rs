@@ -59,7 +59,9 @@ fn gets_a_task(spec: &Spec, input: &GateInput<'_>, forecast: &Forecast) -> bool 
 
 fn promise(one: &Disruption, downtime: &Downtime) -> Fate {
     match downtime {
-        Downtime::ForGood | Downtime::UntilItsReplacementRuns => Fate::NotCompared,
+        Downtime::ForGood | Downtime::UntilItsNextRun | Downtime::UntilItsReplacementRuns => {
+            Fate::NotCompared
+        }
         Downtime::UntilStart | Downtime::UntilActivated(_) | Downtime::UntilFixed => Fate::Waits,
         _ if one.no_room.is_some() => Fate::Fewer,
         _ => Fate::Replaced,
@@ -94,6 +96,7 @@ enum Downtime {
     UntilHealthy,
     UntilItsDataAreThere,
     UntilItsReplacementRuns,
+    UntilItsNextRun,
     PartOfThisRun,
     UntilStart,
     UntilActivated(String),
@@ -108,6 +111,9 @@ fn fate(
     one: &Disruption,
     verdict: &mut Verdict,
 ) -> (String, Downtime) {
+    if one.next.as_ref().is_some_and(Spec::is_scheduled) {
+        return (format!("ends its run on {}", all(&one.stops_on)), Downtime::UntilItsNextRun);
+    }
     let Some(next) = &one.next else {
         return match forecast.replacement(one) {
             Some(new) => (format!("is removed; {} starts", new.name()), Downtime::UntilItsReplacementRuns),
@@ -284,6 +290,7 @@ impl fmt::Display for Downtime {
             Self::UntilHealthy => write!(f, "until its new task is healthy"),
             Self::UntilItsDataAreThere => write!(f, "until its data are there"),
             Self::UntilItsReplacementRuns => write!(f, "until that one runs"),
+            Self::UntilItsNextRun => write!(f, "until its next run"),
             Self::PartOfThisRun => write!(f, "a part of this run"),
             Self::UntilStart => write!(f, "until `skep start`"),
             Self::UntilActivated(node) => write!(f, "until `skep node activate {node}`"),

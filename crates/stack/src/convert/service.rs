@@ -6,7 +6,7 @@ use skep_inventory::{Diagnostic, Location};
 
 use super::read::Section;
 use super::unsupported::{self, HARMLESS};
-use super::{Context, IMAGE, deploy, ports, refused, traefik};
+use super::{Context, IMAGE, deploy, ports, refused, schedule, traefik};
 
 /// A service as its files describe it.
 #[derive(Debug, Clone, Default)]
@@ -110,6 +110,7 @@ impl Context<'_> {
         spec["Labels"][IMAGE] = image.clone().into();
         deploy::add(deploy, service, &mut spec);
         refused::check(service, &spec);
+        schedule::add(deploy, service, skep_docker::Spec::of_mut(&mut spec));
         traefik::check(service, &image);
         let needed = service.entries("depends_on");
         const CONDITIONS: [&str; 3] =

@@ -4,6 +4,7 @@ use std::fmt;
 
 use skep_base::words::{count, list};
 use skep_docker::{Task, TaskState};
+use skep_plan::cluster::Finding;
 
 use super::Condition;
 use crate::tasks;
@@ -40,6 +41,8 @@ pub(crate) enum Cause {
     Forgotten,
     /// One of its networks has no addresses, for this reason.
     NoNetwork(String),
+    /// It runs by the clock, and this is to be reported about its runs.
+    Scheduled(Option<Box<Finding>>),
 }
 
 /// What a service waits for while it starts.
@@ -103,7 +106,7 @@ impl TaskFailure {
 impl Cause {
     pub(super) fn condition(&self) -> Condition {
         match self {
-            Self::Finished => Condition::Finished,
+            Self::Finished | Self::Scheduled(_) => Condition::Finished,
             Self::Runs | Self::PartlyFinished { .. } => Condition::Running,
             Self::Starts(_) | Self::Restarts(_) => Condition::Starting,
             Self::UpdateStopped { .. } => Condition::Stopped,
@@ -128,7 +131,7 @@ impl Cause {
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Finished | Self::Runs => Ok(()),
+            Self::Finished | Self::Runs | Self::Scheduled(_) => Ok(()),
             Self::PartlyFinished { running, finished } => write!(f, "{running} running, {finished} finished"),
             Self::Starts(progress) => write!(f, "{progress}"),
             Self::Restarts(failure) | Self::Fails(failure) | Self::Unplaced { failure, why: None } => {

@@ -24,7 +24,10 @@ pub(super) fn specification(
     }
     let (image, platforms) = image(service, running, images, warnings);
     spec.set_image(&image, platforms);
-    if let Some(running) = running {
+    // A forced update would run a job with a schedule.
+    if let Some(running) = running
+        && !spec.is_scheduled()
+    {
         spec.keep_forced_updates(running);
     }
     spec

@@ -32,7 +32,7 @@ pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
         DiskNearlyFull => (10 * MINUTE, Level::Warning),
         FewTasks | NotAsCommitted => (15 * MINUTE, Level::Warning),
         UnderVoltage | OutOfMemory => (MINUTE, Level::Warning),
-        Crashes | Certificate | BackupFailed | OldBackup => (COLLECT, Level::Warning),
+        Crashes | JobFailed | Certificate | BackupFailed | OldBackup => (COLLECT, Level::Warning),
         Differs => return None,
     })
 }
@@ -71,7 +71,7 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
         OldBackup if *subject == Subject::Swarm => !is_listed && !look.is_complete,
         NoQuorum | NodeDown | DeployFailed => !is_listed && !look.is_complete,
         FloatingAddress | NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks
-        | NotAsCommitted | TwoWriters => !look.is_complete,
+        | JobFailed | NotAsCommitted | TwoWriters => !look.is_complete,
         DiskFailed | DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate | BackupFailed
         | OldBackup | FirewallOff => {
             matches!(subject, Subject::Node(node) if look.unread.contains(node))

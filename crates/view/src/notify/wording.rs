@@ -67,7 +67,7 @@ pub(super) fn present(look: &Look) -> String {
 
 fn details(news: &News<'_>, times: String) -> Vec<String> {
     let mut lines: Vec<_> =
-        news.problems.iter().take(MOST_LINES).map(|one| plain(&one.finding.message)).collect();
+        news.problems.iter().take(MOST_LINES).map(|one| statement(one, news.problems.len())).collect();
     if news.problems.len() > MOST_LINES {
         lines.push(format!("and {} more", news.problems.len() - MOST_LINES));
     }
@@ -85,6 +85,16 @@ fn details(news: &News<'_>, times: String) -> Vec<String> {
             .map(|effect| format!("For {}: {}", name(&effect.subject), plain(&effect.finding.help()))),
     );
     lines
+}
+
+/// The finding of a job ends with lines of its log. Several jobs share the room for them.
+fn statement(problem: &Problem, problems: usize) -> String {
+    let message = &problem.finding.message;
+    let (ProblemKind::JobFailed, Some((first, log))) = (problem.kind, message.split_once('\n')) else {
+        return plain(message);
+    };
+    let skipped = log.lines().count().saturating_sub((MOST_LINES / problems).max(1));
+    Vec::from_iter([first].into_iter().chain(log.lines().skip(skipped)).map(plain)).join("\n")
 }
 
 /// The remedies of problems of one kind differ only in their names, so the first stands for all.
@@ -146,6 +156,7 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
         ProblemKind::NoTask => ("{} does|do not run", "{} runs|run again"),
         ProblemKind::Crashes => ("{} keeps|keep crashing", "{} has|have stopped crashing"),
         ProblemKind::FewTasks => ("{} has|have too few tasks", "{} has|have all tasks again"),
+        ProblemKind::JobFailed => ("the job|jobs {} did not succeed", "the job|jobs {} works|work again"),
         ProblemKind::Certificate => ("the certificate of {} ends soon", "the certificate of {} is renewed"),
         ProblemKind::BackupFailed => ("the backup of {} has failed", "the backup of {} works again"),
         ProblemKind::OldBackup if matches!(first, Subject::Node(_)) => {

@@ -11,6 +11,7 @@ use skep_plan::plan::volumes::rights;
 use skep_stack::compare::Change;
 use skep_stack::health::Condition;
 use skep_stack::image::Image;
+use skep_stack::jobs::NEXT_RUN;
 use skep_stack::plan::{ServiceAction, ServicePlan, StackPlan};
 use skep_stack::plugins::Plugin;
 use skep_stack::removals::{Removal, RemovalKind};
@@ -166,9 +167,11 @@ fn about_containers(plan: &StackPlan, service: &ServicePlan) -> Option<String> {
 }
 
 fn service_lines(plan: &StackPlan, service: &ServicePlan, surface: &Surface) -> Vec<String> {
+    let is_job = service.changes.iter().any(|change| change.key == NEXT_RUN);
     let (tone, what, more) = match service.fate {
         ServiceAction::Unchanged => (Tone::Dim, "keep  ", ""),
         ServiceAction::Created => (Tone::Good, "create", ""),
+        ServiceAction::Updated if is_job => (Tone::Accent, "change", ""),
         ServiceAction::Updated if service.restarts => (Tone::Warn, "change", ", which restarts its tasks"),
         ServiceAction::Updated => (Tone::Accent, "change", ", its tasks keep running"),
         ServiceAction::Replaced => (Tone::Bad, "change", ", which removes it and creates it again"),
@@ -190,6 +193,7 @@ fn change_line(change: &Change, width: usize, surface: &Surface) -> String {
             let [before, after] = excerpts(before, after, surface);
             value(Tone::Bad, "", &before) + " → " + &value(Tone::Good, "", &after)
         }
+        (None, Some(after)) if change.key == NEXT_RUN => value(Tone::Good, "", after),
         (None, Some(after)) => value(Tone::Good, "+ ", after),
         (Some(before), None) => value(Tone::Bad, "- ", before),
         (None, None) => String::new(),

@@ -284,7 +284,7 @@ fn services(status: &Status) -> Table<'static> {
     for health in &status.services {
         let addresses = status.addresses.get(&health.service).map(|all| all.join(" ")).unwrap_or_default();
         // The reason of a failure stands below the table.
-        let state = if health.needs_help() {
+        let state = if health.needs_help() && !health.rests() {
             format!("{}/{} running", health.running, health.wanted)
         } else {
             health.summary()

@@ -84,7 +84,7 @@ impl Gate {
         match self.unknown_host(visit.header("host")) {
             Some(why) => refused(why),
             None if visit.is_from_another_site() => refused("Another site may only link to this page."),
-            None if self.token.is_none() && visit.head.uri.path() != "/" => {
+            None if self.token.is_none() && visit.head.uri.path() != "/" && !visit.wants_metrics() => {
                 let why = "The page is at /. A proxy must remove its own path from each request.";
                 Decision::Refused(StatusCode::NOT_FOUND, why.to_owned())
             }
@@ -163,6 +163,17 @@ impl TrustedProxy {
 impl Visit<'_> {
     fn header(&self, name: &str) -> &str {
         self.head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().trim()
+    }
+
+    pub(super) fn wants_metrics(&self) -> bool {
+        self.head.uri.path() == "/metrics"
+    }
+
+    /// A password may have any letters.
+    pub(super) fn bearer_token(&self) -> Option<SecretString> {
+        let (scheme, token) =
+            str::from_utf8(self.head.headers.get("authorization")?.as_bytes()).ok()?.split_once(' ')?;
+        if scheme.eq_ignore_ascii_case("bearer") { Some(token.trim().into()) } else { None }
     }
 
     /// The client's address. None if the request says that it has passed a proxy.

@@ -1,7 +1,7 @@
 //! The password, and the cookie that a browser gets for it.
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
@@ -27,6 +27,8 @@ pub(super) struct Logins {
     key: Key,
     /// Attempts take turns in the order of their arrival.
     turn: Arc<Mutex<()>>,
+    /// The signature of the password, once a bearer token has had it.
+    accepted: OnceLock<hmac::Tag>,
 }
 
 #[derive(Clone)]
@@ -63,7 +65,12 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
 
 impl Logins {
     pub(super) fn new(hash: &str, cookie_key: &[u8; 32]) -> Self {
-        Self { hash: Hash::read(hash), key: Key::new(HMAC_SHA256, cookie_key), turn: Arc::default() }
+        Self {
+            hash: Hash::read(hash),
+            key: Key::new(HMAC_SHA256, cookie_key),
+            turn: Arc::default(),
+            accepted: OnceLock::new(),
+        }
     }
 
     /// Whether it is the password. None if the stored hash cannot be read.
@@ -80,6 +87,29 @@ impl Logins {
             fits
         });
         Some(attempt.await.unwrap_or(false))
+    }
+
+    /// The same for a bearer token. It comes with each request, and scrypt takes a board some tenths of a second.
+    pub(super) async fn accepts_token(&self, token: &SecretString) -> bool {
+        let bytes = token.expose_secret().as_bytes();
+        // The known one waits for its turn too, or a quick answer would show a right guess.
+        let turn = Arc::clone(&self.turn).lock_owned().await;
+        if let Some(accepted) = self.accepted.get() {
+            let fits = hmac::verify(&self.key, bytes, accepted.as_ref()).is_ok();
+            if !fits {
+                tokio::spawn(async move {
+                    tokio::time::sleep(PAUSE).await;
+                    drop(turn);
+                });
+            }
+            return fits;
+        }
+        drop(turn);
+        let fits = self.check(token.clone()).await == Some(true);
+        if fits {
+            let _ = self.accepted.set(hmac::sign(&self.key, bytes));
+        }
+        fits
     }
 
     /// The value of `Set-Cookie`, without `Secure`. `Lax` lets links from chats work.
@@ -124,6 +154,14 @@ mod tests {
         let logins = Logins::new(HASH, &[1; 32]);
         let checks = tokio::join!(logins.check("Password".into()), logins.check("password".into()));
         assert_eq!(checks, (Some(false), Some(true)));
+    }
+
+    #[tokio::test]
+    async fn a_wrong_token_fails_before_and_after_the_right_one() {
+        let logins = Logins::new(HASH, &[1; 32]);
+        for token in ["", "password", "passwor", "password"] {
+            assert_eq!(logins.accepts_token(&token.into()).await, token == "password");
+        }
     }
 
     #[tokio::test]

@@ -15,7 +15,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use jiff::Timestamp;
 use tokio::net::TcpStream;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
 use super::Feed;
@@ -31,17 +31,20 @@ const IDLE_LIMIT: Duration = Duration::from_secs(120);
 const LARGEST_FORM: usize = 4096;
 
 const HTML: &str = "text/html; charset=utf-8";
+/// Gauges look the same in OpenMetrics, but browsers and older programs know only this format.
+const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 type Reply = Response<UnsyncBoxBody<Bytes, Infallible>>;
 
 pub(super) struct Server {
     gate: Gate,
     streams: Arc<Streams>,
+    metrics: watch::Receiver<Option<String>>,
 }
 
 impl Server {
-    pub(super) fn new(gate: Gate, feed: Feed) -> Self {
-        Self { gate, streams: Streams::new(feed) }
+    pub(super) fn new(gate: Gate, feed: Feed, metrics: watch::Receiver<Option<String>>) -> Self {
+        Self { gate, streams: Streams::new(feed), metrics }
     }
 
     pub(super) async fn converse(self: Arc<Self>, stream: TcpStream, from: IpAddr) {
@@ -73,6 +76,11 @@ impl Server {
             _ if head.method != Method::GET && head.method != Method::HEAD => {
                 text(StatusCode::METHOD_NOT_ALLOWED, "This page changes nothing.")
             }
+            Decision::NeedsLogin(logins) if visit.wants_metrics() => match visit.bearer_token() {
+                Some(token) if logins.accepts_token(&token).await => self.metrics(),
+                _ => ask_for_token(),
+            },
+            _ if visit.wants_metrics() => self.metrics(),
             Decision::NeedsLogin(_) => login_form(&visit, Login::default()),
             Decision::LoggedIn(logins) => with_cookie(self.show(&visit, progress), logins, &visit),
             Decision::Allowed => self.show(&visit, progress),
@@ -90,6 +98,13 @@ impl Server {
             reply(StatusCode::NO_CONTENT, HTML, String::new())
         } else {
             reply(StatusCode::OK, HTML, content().document(now))
+        }
+    }
+
+    fn metrics(&self) -> Reply {
+        match self.metrics.borrow().clone() {
+            Some(metrics) => reply(StatusCode::OK, METRICS, metrics),
+            None => text(StatusCode::SERVICE_UNAVAILABLE, "skep has not read the cluster yet."),
         }
     }
 
@@ -124,6 +139,12 @@ async fn log_in(logins: &Logins, visit: &Visit<'_>, body: Incoming) -> Reply {
         Some(false) => login_form(visit, Login { was_wrong: true, ..Login::default() }),
         None => text(StatusCode::INTERNAL_SERVER_ERROR, "The stored password is damaged. Run `skep up`."),
     }
+}
+
+fn ask_for_token() -> Reply {
+    let mut reply = text(StatusCode::UNAUTHORIZED, "Send the password of the page as a bearer token.");
+    set(&mut reply, header::WWW_AUTHENTICATE, "Bearer");
+    reply
 }
 
 fn login_form(visit: &Visit<'_>, login: Login) -> Reply {

@@ -24,6 +24,13 @@ const FAILURES: usize = 3;
 pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
     let assessment = &troubles.assessment;
     let health = &assessment.health;
+    let problem =
+        |(kind, finding): (_, Finding)| Problem::new(kind, Subject::Service(health.service.clone()), finding);
+    if assessment.is_scheduled() {
+        return Vec::from_iter(
+            assessment.finding().map(|finding| problem((ProblemKind::JobFailed, finding))),
+        );
+    }
     let warning = |statement: String| assessment.finding_with(statement).counted_as(Severity::Warning);
     let is_late = health.running < health.wanted && now.duration_since(troubles.changed) > START;
     let state = assessment.finding().or_else(|| is_late.then(|| warning(health.summary())));
@@ -38,8 +45,6 @@ pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
             (ProblemKind::Crashes, warning(format!("a task has failed {number} times in ten minutes: {why}")))
         }),
     ];
-    let problem =
-        |(kind, finding): (_, Finding)| Problem::new(kind, Subject::Service(health.service.clone()), finding);
     found.into_iter().flatten().map(problem).collect()
 }
 

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::Manager;
 
 /// How many of its last lines are shown for a task that failed.
-const LAST: usize = 5;
+pub(super) const LAST: usize = 5;
 
 /// How long these lines may take to arrive. A node that is off sends none.
 const LAST_LINES_LIMIT: Duration = Duration::from_secs(4);
@@ -112,14 +112,19 @@ pub(in crate::apply) fn masked_line(text: &str, secrets: &[&str]) -> String {
 impl Manager {
     /// The last lines of a task, with masked secrets. Empty if they do not arrive in time.
     pub(super) async fn last_lines(&self, task: &str, secrets: &[&str]) -> Vec<String> {
-        let path = format!("/tasks/{task}/logs?stdout=1&stderr=1&timestamps=1&tail={LAST}");
+        self.task_lines(task, LAST).await.iter().map(|line| masked_line(&line.text, secrets)).collect()
+    }
+
+    /// So many last lines, as the task has printed them.
+    pub(super) async fn task_lines(&self, task: &str, tail: usize) -> Vec<Line> {
+        let path = format!("/tasks/{task}/logs?stdout=1&stderr=1&timestamps=1&tail={tail}");
         let api = self.api.apart();
         let read = async {
             let body = api.stream("read the log", &path).await.ok()?;
             let mut logs = Logs { body, buffer: Vec::new() };
             let mut lines = Vec::new();
             while let Some(line) = logs.next().await {
-                lines.push(masked_line(&line.text, secrets));
+                lines.push(line);
             }
             Some(lines)
         };

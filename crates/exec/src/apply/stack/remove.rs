@@ -81,6 +81,10 @@ impl Manager {
 
     pub(super) async fn delete_service(&self, service: &Service) -> Result<(), Error> {
         self.api.delete("remove a service", &format!("/services/{}", service.id())).await?;
+        if service.spec().is_scheduled() {
+            // If this fails, `skep serve` does it later.
+            let _ = self.forget_removed_jobs().await;
+        }
         self.note_change(Some(service), None).await;
         Ok(())
     }

@@ -6,6 +6,7 @@ use secrecy::SecretString;
 use skep_docker::{Service, Spec, id};
 use skep_engine::Error;
 use skep_stack::converge::Sent;
+use skep_stack::jobs;
 use skep_stack::ledger::fingerprint;
 use tokio::time::sleep;
 
@@ -18,16 +19,29 @@ const TRIES: usize = 20;
 
 impl Manager {
     /// Creates a service, or updates `running` unless somebody else has changed it. Returns it as the engine then has it.
+    /// A job with a schedule rests afterwards. A forced update runs it instead, and the result still shows that.
     pub(in crate::apply) async fn send(
         &self,
         running: Option<&Service>,
         mut spec: Spec,
         login: Option<&SecretString>,
     ) -> Result<Service, Error> {
+        if let Some(job) = running
+            && jobs::runs_now(&spec)
+        {
+            return Box::pin(self.run_job(job)).await.map(|started| started.with_spec(&spec));
+        }
         spec.add_placement();
         let mut running = running.cloned();
         let mut tries = 1..TRIES;
         loop {
+            if spec.is_scheduled() {
+                if let Some(job) = &mut running {
+                    Box::pin(self.close_run(job)).await?;
+                    *job = self.unchanged(job).await?;
+                }
+                spec = spec.for_run(running.as_ref().map_or(0, Service::run_number), 0);
+            }
             let sent = match &running {
                 Some(running) => {
                     self.api.post("change a service", &running.update_path(), spec.json(), login).await
@@ -70,7 +84,9 @@ impl Manager {
 
     /// Lets a service go back to its previous specification.
     pub(super) async fn send_back(&self, service: &Service) -> Result<Service, Error> {
-        if let Some(previous) = service.previous().filter(|previous| !previous.has_placement()) {
+        if let Some(previous) =
+            service.previous().filter(|previous| !previous.has_placement() || previous.is_scheduled())
+        {
             return self.send(Some(service), previous.clone(), None).await;
         }
         let path = self.unchanged(service).await?.update_path() + "&rollback=previous";

@@ -10,6 +10,7 @@ use skep_docker::{Service, SwarmSnapshot};
 use skep_event::{Event, Sink};
 use skep_stack::compare::RESUMED;
 use skep_stack::converge::{Sent, ServiceWatcher, State};
+use skep_stack::jobs::{self, Ending, Job};
 use skep_stack::tasks::hint;
 use tokio::time::sleep;
 
@@ -123,6 +124,9 @@ impl<'a> Watch<'a> {
         let Some(service) = swarm.services.iter().find(|service| service.id() == one.service.id()) else {
             return self.fail(one.service.name(), "somebody has removed the service");
         };
+        if let Some(job) = Job::of(service, swarm) {
+            return Box::pin(self.judge_job(one, &job)).await;
+        }
         match one.watcher.look(service, swarm, one.begun.elapsed()) {
             State::Done(how) => self.done(service.name(), how, one.begun.elapsed()),
             State::Failed { cause, task: None } => self.fail(service.name(), cause),
@@ -147,6 +151,29 @@ impl<'a> Watch<'a> {
                 }
                 self.keep(one, &format!("{done} of {total} tasks run: {}", health.reason));
             }
+        }
+    }
+
+    /// Waits only for a run that the command has asked for. It closes that run itself, so `skep serve` may be off.
+    async fn judge_job(&mut self, one: Followed, job: &Job<'_>) {
+        let name = job.service.name();
+        if !jobs::runs_now(one.service.spec()) {
+            return self.done(name, job.outlook(), one.begun.elapsed());
+        }
+        if job.is_underway() && job.service.run_number() == one.service.run_number() {
+            if let Some(step) = job.closing_step()
+                && let Err(error) = self.manager.do_job_step(job, step).await
+            {
+                return self.keep(one, &error.to_string());
+            }
+            return self.keep(one, "its run goes on; `skep status` will show the result");
+        }
+        let Some(run) = &job.record.last else { return self.fail(name, "its run has left no result") };
+        let result = format!("its run {}", run.in_words());
+        if run.ending == Ending::Succeeded {
+            self.done(name, result, one.begun.elapsed());
+        } else {
+            self.fail_with_log(name, result, run.lines.clone());
         }
     }
 
