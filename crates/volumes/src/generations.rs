@@ -90,9 +90,26 @@ impl Catalog {
             self.entries(volume).filter_map(|(node, entry)| Some((node, entry, entry.backup.as_ref()?)));
         let newest = all.max_by_key(|(node, entry, last)| {
             let standing = (Some(*node) == home.as_ref(), entry.presence != Presence::Gone);
-            (last.generation, (last.generation == 0).then_some(standing), last.time, standing)
+            (
+                last.generation,
+                !self.is_superseded(volume, last),
+                (last.generation == 0).then_some(standing),
+                last.time,
+                standing,
+            )
         });
         newest.map(|(node, _, last)| (node, last))
+    }
+
+    /// Whether a node has made a later backup in the same history, as under a new name. Clocks may say otherwise.
+    pub(super) fn is_superseded(&self, volume: &str, backup: &Snapshot) -> bool {
+        self.entries(volume).any(|(_, entry)| {
+            let has_gone_on = entry
+                .backup
+                .as_ref()
+                .is_some_and(|last| last.id != backup.id && last.generation == backup.generation);
+            has_gone_on && entry.history.iter().any(|earlier| earlier.id == backup.id)
+        })
     }
 
     /// The finding if another target has a newer backup of a volume than this one, with the number of that target from 1.

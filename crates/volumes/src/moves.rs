@@ -19,7 +19,7 @@ use skep_stack::pins;
 
 use super::catalog::{ADD_BACKUP, NO_BACKUP, only};
 use super::hold::Hold;
-use super::{Catalog, step};
+use super::{Catalog, Repositories, step};
 
 /// What the user wants to move.
 #[derive(Debug, Clone)]
@@ -137,6 +137,18 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
     Ok(plan)
 }
 
+/// If the label has gone with a node, only that node's repository shows whether the other copies are old.
+fn refuse_unread_history(catalog: &Catalog, volume: &str) -> Result<(), Finding> {
+    match &catalog.repositories {
+        Repositories::Failed(fault) if catalog.is_followed(volume) => Err(Finding::new(
+            &[],
+            format!("the newest data of {volume} may be in a repository that cannot be read: {fault}"),
+            "run the same command when it can be read; `--of NODE` takes the copy of one node",
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// The node with the valid data.
 fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeName, Finding> {
     if catalog.labelled(volume).iter().any(|(_, place)| *place == Place::Restoring) {
@@ -153,6 +165,7 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
             return Err(Finding::of(of, message, "leave out `--of`"));
         }
         Some(of) => nodes = vec![of.clone()],
+        None if valid.is_empty() => refuse_unread_history(catalog, volume)?,
         None => {}
     }
     let unknown = || {

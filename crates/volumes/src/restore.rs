@@ -259,7 +259,7 @@ pub(super) fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<
         for (member, place) in catalog.labelled(volume) {
             // A move whose data are lost cannot be finished.
             if let (Place::MovingTo(to), Whereabouts::OnItsNode(_)) = (place, catalog.whereabouts(volume))
-                && catalog.answers(&member.name().into())
+                && catalog.volume(&member.name().into(), volume).is_some()
             {
                 let help = format!("run `skep volume move {volume} {to}` again");
                 return Err(Finding::new(&[], format!("the move of {volume} is not finished"), help));

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use skep_agent::backup::{Entry, Presence};
-use skep_base::words::typed_word;
+use skep_agent::backup::{Entry, Presence, Snapshot};
+use skep_base::words::{list, typed_word};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
@@ -211,8 +211,10 @@ pub fn source_of(
         return Ok(own.clone());
     }
     let (home, newest) = (catalog.home(volume).filter(|_| is_single), catalog.newest_backup(volume));
-    let is_at_home =
-        newest.is_some_and(|(of, _)| Some(of) == home.as_ref()) && !catalog.labelled(volume).is_empty();
+    // A node that a restore is about to fill may only have had the data long ago.
+    let is_at_home = newest.is_some_and(|(of, _)| {
+        Some(of) == home.as_ref() && !has_label(catalog, of, volume, Place::Restoring)
+    }) && !catalog.labelled(volume).is_empty();
     if let (Repositories::Failed(fault), false) = (&catalog.repositories, is_at_home) {
         let message =
             format!("the newest backup of {volume} may be in a repository that cannot be read: {fault}");
@@ -244,18 +246,52 @@ pub fn source_of(
         let message = format!("{real} has the real copy of {volume}, but the newest backup is one of {of}");
         return Err(Finding::new(&[], message, format!("`--of {of}` takes that backup")));
     }
-    // A label that somebody has moved by hand begins no generation.
+    refuse_rivals(catalog, volume, home.as_ref(), of, last)?;
+    Ok(of.clone())
+}
+
+fn has_label(catalog: &Catalog, node: &NodeName, volume: &str, place: Place) -> bool {
+    catalog.member(node).and_then(|member| pins::place(member, volume)) == Some(place)
+}
+
+/// Fails if another node may have a better backup than `last`, which is one of the node `of`.
+fn refuse_rivals(
+    catalog: &Catalog,
+    volume: &str,
+    home: Option<&NodeName>,
+    of: &NodeName,
+    last: &Snapshot,
+) -> Result<(), Finding> {
+    // Its backup may be of the files that the unfinished restore has left there.
+    let is_restoring = |node| has_label(catalog, node, volume, Place::Restoring);
+    // A label that somebody has moved by hand begins no generation, and the note of one may be lost with its machine.
     let noted = catalog.noted(volume).filter(|(_, time)| *time > last.generation).map(|(node, _)| node);
-    let is_rival = |(node, entry): &(&NodeName, &Entry)| match &entry.backup {
-        _ if *node == of => true,
-        None => false,
-        Some(_) if last.generation == 0 => {
-            entry.presence != Presence::Gone && home.is_none() && !catalog.former.contains(node)
-        }
-        Some(own) => {
-            own.time > last.time && entry.generation < last.generation && noted.as_ref() == Some(*node)
-        }
+    let has_had_the_label = |node| {
+        noted.as_ref() == Some(node) || (home == Some(node) && has_label(catalog, node, volume, Place::Lost))
     };
-    let rivals = catalog.entries(volume).filter(is_rival).map(|(node, _)| node.clone());
-    only(rivals.collect(), &format!("backups of {volume}"), "--of").map(|_| of.clone())
+    let mut rivals = Vec::new();
+    for (node, entry) in catalog.entries(volume) {
+        let Some(own) = &entry.backup else { continue };
+        let is_rival = if last.generation == 0 {
+            let has_a_copy = entry.presence != Presence::Gone && !catalog.former.contains(node);
+            let is_other_history = own.id != last.id && !catalog.is_superseded(volume, own);
+            home.is_none() && (has_a_copy || (is_restoring(of) && is_other_history))
+        } else {
+            own.time > last.time && entry.generation < last.generation && has_had_the_label(node)
+        };
+        if is_rival || node == of {
+            rivals.push(node);
+        }
+    }
+    match rivals.iter().min_by_key(|node| (is_restoring(node), !has_had_the_label(node))) {
+        Some(likely) if rivals.len() > 1 => {
+            let help = if rivals.iter().any(|node| is_restoring(node)) {
+                format!("`skep volume restore {} --of {likely}` finishes its restore", typed_word(volume))
+            } else {
+                format!("choose one: `--of {likely}`")
+            };
+            Err(Finding::new(&[], format!("{} have backups of {volume}", list(&rivals)), help))
+        }
+        _ => Ok(()),
+    }
 }

@@ -116,6 +116,13 @@ impl Home {
         self.backups.iter().map(|(files, _)| *files).max_by_key(|files| files.line)
     }
 
+    /// Whether a machine holds the newest backup for another node, as between a take-over and its first own backup.
+    pub(super) fn holds_newest(&self, at: usize) -> bool {
+        let newest = self.backups.iter().max_by_key(|(files, _)| files.line);
+        newest
+            .is_some_and(|(_, of)| *of != self.machines[at].node && self.repositories[of].holder == Some(at))
+    }
+
     pub(super) fn content(&self, snapshot: &str) -> u64 {
         self.contents[snapshot]
     }

@@ -37,6 +37,15 @@ fn neither_does_a_life_whose_backups_are_on_its_nodes() {
     lives(Target::Nodes);
 }
 
+#[test]
+fn the_lives_that_have_found_faults_hold() {
+    let seeds =
+        [245, 1308, 2126, 2901, 3201, 4237, 4559, 4676, 5648, 6311, 6462, 6727, 7120, 7618, 8332, 9262, 9993];
+    let failed =
+        seeds.into_iter().filter(|seed| std::panic::catch_unwind(|| live(*seed, Target::Nodes)).is_err());
+    assert_eq!(Vec::from_iter(failed), [0; 0]);
+}
+
 fn lives(target: Target) {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let seeds = number("SKEP_LIFE").map_or(0..number("SKEP_LIVES").unwrap_or(200), |seed| seed..seed + 1);
@@ -297,11 +306,13 @@ impl Life {
 
     /// The machines that are off stay off.
     fn recover(&mut self) {
-        // A lost disk and a holder that is off are two faults.
+        // A lost disk and a holder that is off are two faults. So are a take-over and the loss of the node that has done it.
         let off = self.any(|_, it| it.is_member && !it.is_on);
         if self.home.target == Target::Nodes
-            && let Some(at) =
-                off.filter(|at| self.home.labels.get(&self.home.machines[*at].node) != Some(&Place::Here))
+            && let Some(at) = off.filter(|at| {
+                self.home.labels.get(&self.home.machines[*at].node) != Some(&Place::Here)
+                    || self.home.holds_newest(*at)
+            })
         {
             self.home.machines[at].is_on = true;
         }

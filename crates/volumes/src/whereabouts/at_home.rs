@@ -25,6 +25,7 @@ pub(super) const RULES: &[Rule] = &[
     unread_backups_may_be_newer,
     has_files_of_unknown_age,
     has_an_older_generation,
+    replaced_copy_was_saved_since,
     // The files cannot be seen.
     disk_is_not_mounted,
     does_not_answer,
@@ -56,7 +57,9 @@ fn has_files_of_unknown_age(home: &Home<'_>) -> Option<Ruling> {
         return None;
     }
     let backups_know_the_copy = home.entry.is_some_and(|entry| entry.presence != Presence::Gone);
-    (home.has_files() && !backups_know_the_copy).then(|| home.ask_the_user())
+    // The note of that board's generation may never have reached its repository. Its label has outlasted it.
+    let may_be_newer = !backups_know_the_copy || home.place == Some(Place::Lost);
+    (home.has_files() && may_be_newer).then(|| home.ask_the_user())
 }
 
 /// A move or a restore has given another node a later generation, so this copy is old.
@@ -65,6 +68,15 @@ fn has_an_older_generation(home: &Home<'_>) -> Option<Ruling> {
         return None;
     }
     home.is_outranked().then_some(Ruling::Lost)
+}
+
+/// A restore has begun a generation here, but has left no label and no backup. The copy that it was to replace has got a
+/// backup since, which may have more data.
+fn replaced_copy_was_saved_since(home: &Home<'_>) -> Option<Ruling> {
+    let began = home.entry?.generation;
+    let (of, backup) = home.catalog.newest_backup(home.volume)?;
+    let was_saved_since = of != home.node && backup.generation < began && backup.time > began;
+    (home.place.is_none() && home.has_files() && was_saved_since).then(|| home.ask_the_user())
 }
 
 /// An empty mount point says nothing about the files on the disk.
@@ -204,8 +216,10 @@ impl<'c> Home<'c> {
         if !catalog.is_copied(volume) {
             return false;
         }
-        match catalog.newest_backup(volume) {
-            Some((_, backup)) => backup.files > 0,
+        // The status reads no repository, but holders know the backups of former nodes.
+        let on_a_holder = || catalog.on_holders.keys().find_map(|node| catalog.newest_copy(node, volume));
+        match catalog.newest_backup(volume).map(|(_, backup)| backup).or_else(on_a_holder) {
+            Some(backup) => backup.files > 0,
             // A later generation means that it was moved or restored.
             None => catalog.entries(volume).any(|(_, entry)| entry.generation > 0),
         }

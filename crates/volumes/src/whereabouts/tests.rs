@@ -93,6 +93,14 @@ fn cases_at_home() -> Vec<Case> {
         ),
         case("files that no backup knows", without_label().generation("n3", 2), Unsure(vec![n2()])),
         case("an older generation", without_label().generation("n2", 1).generation("n3", 2), InBackups),
+        case(
+            "a restore was killed, and the old copy has a later backup",
+            without_label()
+                .with_entry("n2", |entry| entry.generation = 5)
+                .generation("n3", 1)
+                .with_entry("n3", |entry| entry.backup.as_mut().unwrap().time = 6),
+            Unsure(vec![n2()]),
+        ),
         case("a label counts more than a generation", on_n2().generation("n3", 2), OnItsNode(n2())),
         case(
             "the disk is missing",
