@@ -113,6 +113,26 @@ def fleet_table(sizes):
     return f"{text}\n\nEach further host costs (least squares) {'; '.join(costs)}."
 
 
+class TakeOver(NamedTuple):
+    """Seconds until the first new row, with skep and without; seconds of a freeze; bytes of a day's copies."""
+
+    skep: float
+    bare: float
+    freeze: float
+    written: float
+
+
+def standby_table(results: list[TakeOver]) -> str:
+    """
+    >>> print(standby_table([TakeOver(13, 10, 2, 5e9)]).splitlines()[2])
+    | 1 GB | 13.0 s | 10.0 s | 1.30 × | 2.00 s | 5.0 GB |
+    """
+    middle = TakeOver(*map(median, zip(*results)))
+    head = ["", "first row, skep", "first row, bare", "ratio", "freeze", "written in a day"]
+    times = [seconds(middle.skep), seconds(middle.bare), f"{middle.skep / middle.bare:.2f} ×", seconds(middle.freeze)]
+    return table(head, [["1 GB", *times, f"{middle.written / 1e9:.1f} GB"]])
+
+
 def downloads_table(results):
     head = ["", "nodes", "connection", "bytes, alone", "bytes, skep", "time, alone", "time, skep", "skep's peak memory"]
     rows = []
@@ -154,6 +174,9 @@ class Page:
         """
         if part == "downloads":
             text, rounds = downloads_table(results), "Measured"
+        elif part == "standby":
+            text = standby_table(results)
+            rounds = f"The median of {len(results)}"
         else:
             text = fleet_table(results) if part == "fleet" else comparison(results, *BASES[part])
             runs = next(iter((next(iter(results.values())) if part == "fleet" else results).values()))
