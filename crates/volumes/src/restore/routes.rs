@@ -267,7 +267,9 @@ fn refuse_rivals(
     // A label that somebody has moved by hand begins no generation, and the note of one may be lost with its machine.
     let noted = catalog.noted(volume).filter(|(_, time)| *time > last.generation).map(|(node, _)| node);
     let has_had_the_label = |node| {
-        noted.as_ref() == Some(node) || (home == Some(node) && has_label(catalog, node, volume, Place::Lost))
+        let may_have_the_disk =
+            has_label(catalog, node, volume, Place::Lost) && catalog.has_files(node, volume);
+        noted.as_ref() == Some(node) || (home == Some(node) && may_have_the_disk)
     };
     let mut rivals = Vec::new();
     for (node, entry) in catalog.entries(volume) {

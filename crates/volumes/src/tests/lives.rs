@@ -44,6 +44,7 @@ fn the_lives_that_have_found_faults_hold() {
     let failed =
         seeds.into_iter().filter(|seed| std::panic::catch_unwind(|| live(*seed, Target::Nodes)).is_err());
     assert_eq!(Vec::from_iter(failed), [0; 0]);
+    live(9489, Target::Nas);
 }
 
 fn lives(target: Target) {
