@@ -20,6 +20,9 @@ pub(crate) enum Rule {
     Address,
     Advice,
     Secrets,
+    Others,
+    Effect,
+    Warnings,
 }
 
 /// A rule that does not hold.

@@ -6,17 +6,22 @@ mod advice;
 mod calm;
 mod commands;
 mod edits;
+mod effect;
 mod faults;
 mod files;
 mod home;
 mod import;
 mod judge;
+mod keys;
 mod kinds;
 mod life;
 mod machines;
+mod others;
 mod pairs;
 mod planted;
+mod rare;
 mod rows;
+mod shapes;
 
 use std::fs;
 use std::path::PathBuf;
@@ -30,19 +35,19 @@ use pairs::Pairs;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
-        ("a_short_life_keeps_all_rules", || live(vec![Life::of(&SHORT, 1)])),
+        ("a_short_life_keeps_all_rules", || live(vec![Life::read(SHORT)])),
         ("a_life_with_rare_steps_keeps_all_rules", || live(vec![Life::read(RARE)])),
         ("lives_of_a_home_keep_all_rules", || run(&HOME)),
         ("lives_of_a_disturbed_swarm_keep_all_rules", || run(&SWARM)),
         ("lives_of_volumes_keep_all_rules", || run(&VOLUMES)),
         ("lives_of_pushes_keep_all_rules", || run(&PUSHES)),
         ("the_checker_finds_planted_faults", planted::run),
+        ("the_checker_finds_lost_things_and_missing_effects", planted::effects),
     ]
 }
 
 const HOME: Setting =
     Setting { nodes: &[3, 4], always: &[], sometimes: &Feature::ALL, kinds: &[], steps: 30 };
-const SHORT: Setting = Setting { nodes: &[3], always: &[Feature::Backup], sometimes: &[], steps: 6, ..HOME };
 const SWARM: Setting =
     Setting { nodes: &[5], always: &[], sometimes: &[], kinds: &["disturb", "up", "role", "add"], steps: 12 };
 const VOLUMES: Setting = Setting {
@@ -62,6 +67,15 @@ const PUSHES: Setting = Setting {
     kinds: &["push", "by-hand", "version", "rename", "kill-serve", "advice"],
     steps: 12,
 };
+
+/// A script, so that it stays the same if the kinds change.
+const SHORT: &str = "1 trixie 3 3 Backup
+    add 235
+    move 48
+    power 533
+    up 950
+    setting 870
+    replace 522";
 
 /// What the lives of seed 1 lack.
 const RARE: &str = "2 trixie 3 3 Backup Floating Firewall Disk

@@ -2,6 +2,7 @@
 
 mod architecture;
 mod files;
+mod lives;
 mod manual;
 mod raw_json;
 mod remedies;

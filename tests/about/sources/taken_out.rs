@@ -7,24 +7,33 @@ use serde_json::Value;
 /// The sources of a secret are values of their key.
 const SOURCES: [&str; 3] = ["env", "file", "command"];
 
+pub(crate) const PAGE: &str = include_str!("../../../docs/reference/taken-out.md");
+
 #[test]
 fn the_manual_says_for_each_key_what_happens_without_it() {
+    assert_eq!(&keys_of_schema() ^ &keys_in_tables(PAGE), BTreeSet::new());
+}
+
+pub(crate) fn keys_of_schema() -> BTreeSet<String> {
     let schema: Value = serde_json::from_str(include_str!("../../../inventory/schema.json")).unwrap();
     let mut keys = BTreeSet::new();
     collect(&schema, &schema, "", &mut keys);
     keys.retain(|key| !key.starts_with("defaults."));
     assert!(keys.len() > 100, "{keys:?}");
+    keys
+}
 
+pub(crate) fn keys_in_tables(text: &str) -> BTreeSet<String> {
     let mut listed = BTreeSet::new();
-    for row in include_str!("../../../docs/reference/taken-out.md").lines() {
+    for row in text.lines() {
         let ["", section, names, ..] = row.split('|').collect::<Vec<_>>()[..] else { continue };
         let section = section.trim_matches([' ', '`']);
         listed.extend(names.split('`').skip(1).step_by(2).map(|name| path(section, name)));
     }
-    assert_eq!(&keys ^ &listed, BTreeSet::new());
+    listed
 }
 
-fn path(section: &str, name: &str) -> String {
+pub(crate) fn path(section: &str, name: &str) -> String {
     if section.is_empty() { name.to_owned() } else { format!("{section}.{name}") }
 }
 

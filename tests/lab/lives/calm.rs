@@ -105,7 +105,9 @@ fn busy_services(view: &View, swarm: &Swarm, healed: Timestamp) -> Vec<String> {
                 > wanted().count().max(1);
         let is_updating = ["updating", "rollback_started"].contains(&service.update.as_str());
         let is_lost = wanted().any(|task| !task.node.is_empty() && !is_ready(&task.node));
-        if !has_no_place && (is_updating || is_lost || !(view.runs(service) || fails)) {
+        let is_quiet = tasks.iter().all(|task| Timestamp::now().duration_since(task.since).as_secs() > 10);
+        let is_given_up = is_quiet && wanted().all(|task| task.state == "running") && !tasks.is_empty();
+        if !has_no_place && (is_updating || is_lost || !(view.runs(service) || fails || is_given_up)) {
             busy.push(service.name.clone());
         }
     }

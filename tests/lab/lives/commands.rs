@@ -6,7 +6,7 @@ use crate::random::Random;
 use crate::support::lasting;
 
 /// Runs a command, whatever its outcome.
-fn run(home: &mut Home, command: &str) -> Option<()> {
+pub(super) fn run(home: &mut Home, command: &str) -> Option<()> {
     home.skep(command);
     Some(())
 }

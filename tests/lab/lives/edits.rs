@@ -65,7 +65,7 @@ fn change(home: &mut Home, random: &mut Random) -> Option<()> {
     Some(())
 }
 
-fn deploy(home: &mut Home) {
+pub(super) fn deploy(home: &mut Home) {
     home.skep(&format!("stack deploy {} --prune", home.stack()));
 }
 

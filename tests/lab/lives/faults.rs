@@ -57,7 +57,7 @@ impl Disturbance {
     }
 }
 
-fn working(home: &Home, random: &mut Random) -> Option<Node> {
+pub(super) fn working(home: &Home, random: &mut Random) -> Option<Node> {
     node(home, random, |node| home.machines.answers(node.board))
 }
 
@@ -68,7 +68,7 @@ pub(super) fn announce(home: &mut Home, what: &str) {
     home.note(what);
 }
 
-fn cause(home: &mut Home, fault: Fault) -> Option<()> {
+pub(super) fn cause(home: &mut Home, fault: Fault) -> Option<()> {
     (!home.machines.faults.contains(&fault)).then_some(())?;
     announce(home, &format!("{fault:?} is gone"));
     home.machines.cause(fault);
@@ -188,8 +188,7 @@ pub(super) fn blank(home: &mut Home, random: &mut Random) -> Option<()> {
     boards.iter().for_each(|board| flash(home, board));
     home.machines.switch_on(&boards);
     if is_all {
-        std::fs::remove_dir_all(home.machines.bench.state()).expect("the journals are lost");
-        (home.last_members, home.last_services) = Default::default();
+        home.forget_the_swarm();
         home.skep("up");
     }
     Some(())

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::home::Home;
 use super::life::Feature;
 use super::machines::{BOARDS, SERVER, TAGS};
+use super::shapes;
 use crate::registry;
 use crate::support::sh;
 
@@ -26,11 +27,13 @@ pub(super) struct Compose {
     pub(super) db_tag: &'static str,
     pub(super) side_tag: &'static str,
     pub(super) word: u64,
+    /// The seeds of the generated services.
+    pub(super) shapes: [u64; 2],
 }
 
 impl Default for Compose {
     fn default() -> Self {
-        Self { db: "db", volume: "rows", db_tag: TAGS[0], side_tag: TAGS[0], word: 0 }
+        Self { db: "db", volume: "rows", db_tag: TAGS[0], side_tag: TAGS[0], word: 0, shapes: [0; 2] }
     }
 }
 
@@ -96,6 +99,8 @@ impl Home<'_> {
 
     pub(super) fn write_first_files(&mut self, nodes: usize, managers: usize) {
         let (lab, server) = (self.machines.bench.lab(), self.machines.address(SERVER));
+        self.write("stdin", "");
+        self.write("note", "a note");
         self.write("word", PLANTED[0]);
         self.write("password", PLANTED[1]);
         self.write("config.json", &registry::login(&format!("{server}:5000")));
@@ -136,7 +141,7 @@ impl Home<'_> {
                     all["floating"] = json!({"web": {"address": self.floating_address(), "port": 8080}})
                 }
                 Feature::Firewall => all["firewall"] = json!(true),
-                Feature::Folder => {}
+                Feature::Folder | Feature::Shapes => {}
                 Feature::Disk => {
                     let disk = json!({"id": self.machines.disk.0, "format": "ext4"});
                     all["nodes"][BOARDS[nodes - 1]]["disks"] = json!({"/mnt/disk": disk});
@@ -149,7 +154,7 @@ impl Home<'_> {
             all["swarm"] = json!({"one_writer": true});
         }
         self.edit("", |inventory| *inventory = all);
-        self.write_compose(Compose::default());
+        self.write_compose(self.compose.clone());
     }
 
     /// The services of a compose file, by their short names.
@@ -192,6 +197,12 @@ impl Home<'_> {
             app["deploy"]["mode"] = json!("global");
             app["deploy"]["endpoint_mode"] = json!("dnsrr");
             services["app"] = app;
+        }
+        if self.features.contains(&Feature::Shapes) {
+            for (place, name) in shapes::NAMES.into_iter().enumerate() {
+                services[name] = service("app", compose.db_tag, idle);
+                shapes::shape(&mut services[name], compose.shapes[place], 8081 + place);
+            }
         }
         services
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Write;
-use std::process::{Child, Stdio};
+use std::process::Child;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -11,6 +11,7 @@ use super::faults::Disturbance;
 use super::files::{Compose, PLANTED};
 use super::life::{Feature, Life};
 use super::machines::{BOARDS, Machines, SERVER};
+use super::others;
 use super::rows::Store;
 use crate::checker::view::{Member, Service};
 use crate::checker::{self, Broken, Rule};
@@ -94,7 +95,7 @@ impl<'m> Home<'m> {
         let mut home = Self {
             machines,
             features: life.features.clone(),
-            compose: Compose::default(),
+            compose: Compose { shapes: [2 * life.seed, 2 * life.seed + 1], ..Compose::default() },
             pushed: None,
             edits: 0,
             is_applied: false,
@@ -165,12 +166,29 @@ impl<'m> Home<'m> {
         }
     }
 
+    pub(super) fn report_of(&mut self, command: &str, broken: Option<Broken>) {
+        self.report(broken.map(|broken| broken.rule.broken(format!("`skep {command}` {}", broken.what))));
+    }
+
+    /// For the loss of all cards and of the user's journals.
+    pub(super) fn forget_the_swarm(&mut self) {
+        fs::remove_dir_all(self.machines.bench.state()).expect("the journals are lost");
+        self.last_members.clear();
+        self.last_services.clear();
+    }
+
     /// Runs a command that may change something, and judges it by the state before and after.
     pub(super) fn skep(&mut self, command: &str) -> Run {
         let (before, inventory) = (self.calm(), self.inventory_text());
         self.note(&format!("skep {command}"));
         let disturbance = self.disturbance.take();
+        let planted = self.plant(&before);
         let run = self.start_and_wait(command, disturbance);
+        if command.starts_with("node reboot") {
+            self.machines.find_boards();
+        }
+        let lost = others::lost(&planted, &self.machines.view(), &run.stdout);
+        self.report_of(command, lost);
         // A manager with a new card has a new deploy key.
         if self.features.contains(&Feature::Serve)
             && [&run.stdout, &run.stderr].iter().any(|it| it.contains("ssh-ed25519"))
@@ -196,7 +214,8 @@ impl<'m> Home<'m> {
         // A board that is off is not booting.
         skep.args(self.machines.faults.iter().take(1).map(|_| "--wait=0"));
         skep.args(command.split(' ')).env("DOCKER_CONFIG", bench.file("")).current_dir(bench.file(""));
-        let mut child = skep.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn().expect("skep starts");
+        let stdin = File::open(bench.file("stdin")).expect("a file with the input");
+        let mut child = skep.stdin(stdin).stdout(stdout).stderr(stderr).spawn().expect("skep starts");
         if let Some(disturbance) = disturbance {
             let has_no_plan = || fs::metadata(&files[0]).is_ok_and(|file| file.len() == 0);
             while has_no_plan() && child.try_wait().is_ok_and(|end| end.is_none()) {

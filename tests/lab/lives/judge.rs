@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
+use super::effect;
 use super::faults::Disturbance;
 use super::files::Compose;
 use super::home::Home;
@@ -69,10 +70,10 @@ impl Home<'_> {
         }
         if run.code == 0 && during.is_none_or(Disturbance::spares_nodes) {
             found.push(self.untrue_success(command, run, &after));
+            found.push(self.not_in_effect(command, &after));
+            found.push(effect::untrue_warning(&run.stdout, &after));
         }
-        for broken in found.into_iter().flatten() {
-            self.report(Some(broken.rule.broken(format!("`skep {command}` {}", broken.what))));
-        }
+        found.into_iter().for_each(|broken| self.report_of(command, broken));
         self.check_rows(&after);
     }
 

@@ -1,8 +1,8 @@
 //! The kinds of steps.
 
 use super::home::Home;
-use super::life::Feature::{self, Backup, Disk, Serve};
-use super::{advice, commands, edits, faults, import};
+use super::life::Feature::{self, Backup, Disk, Serve, Shapes};
+use super::{advice, commands, edits, faults, import, keys, rare, shapes};
 use crate::random::Random;
 
 /// Makes its choices and does them. Returns None, and has done nothing, if the home has nothing for it to work on.
@@ -49,6 +49,19 @@ pub(super) const KINDS: &[Kind] = &[
     kind("shutdown", Role::Debt, None, commands::shut_down),
     kind("keys", Role::Plain, None, commands::keys),
     kind("undo", Role::Debt, None, commands::undo),
+    kind("upgrade", Role::Plain, None, rare::upgrade),
+    kind("turn", Role::Plain, None, rare::reboot),
+    kind("purge", Role::Debt, None, rare::purge),
+    kind("lock", Role::Plain, None, rare::lock),
+    kind("total-loss", Role::Lasting, Some(Backup), rare::total_loss),
+    kind("lost", Role::Lasting, Some(Backup), rare::lost),
+    kind("use", Role::Plain, Some(Backup), rare::use_copy),
+    kind("upkeep", Role::Plain, None, rare::upkeep),
+    kind("image", Role::Plain, None, rare::image),
+    kind("pause", Role::Plain, Some(Serve), rare::pause),
+    kind("login", Role::Plain, None, rare::login),
+    kind("key", Role::Plain, None, keys::step),
+    kind("shape", Role::Plain, Some(Shapes), shapes::step),
     kind("add", Role::Plain, None, edits::add),
     kind("setting", Role::Plain, None, edits::setting),
     kind("version", Role::Plain, None, edits::version),

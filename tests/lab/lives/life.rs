@@ -14,11 +14,13 @@ pub(super) enum Feature {
     Folder,
     /// A service with its rows on a disk of the last node.
     Disk,
+    /// Two services whose shapes the seed chooses.
+    Shapes,
 }
 
 impl Feature {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Backup, Self::Serve, Self::Floating, Self::Firewall, Self::Folder, Self::Disk];
+    pub(super) const ALL: [Self; 7] =
+        [Self::Backup, Self::Serve, Self::Floating, Self::Firewall, Self::Folder, Self::Disk, Self::Shapes];
 }
 
 /// What the lives of a test are chosen from.

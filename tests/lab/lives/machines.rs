@@ -8,6 +8,7 @@ use std::thread;
 use jiff::Timestamp;
 use skep::lab::{NodeStatus, Spec};
 
+use super::others;
 use crate::checker::view::View;
 use crate::support::{Bench, sh};
 use crate::{hardware, registry};
@@ -42,6 +43,7 @@ pub(super) struct Machines {
     moved: BTreeSet<&'static str>,
     /// The boards that are on. Asking the lab takes longer than reading them.
     nodes: Vec<NodeStatus>,
+    registry_user: String,
 }
 
 impl Machines {
@@ -64,7 +66,8 @@ impl Machines {
         }
         let disk = (hardware::attach(&bench, SERVER, "300M", "e2fsprogs"), None);
         let (faults, healed, moved) = Default::default();
-        let machines = Self { bench, faults, healed, disk, moved, nodes: Vec::new() };
+        let machines =
+            Self { bench, faults, healed, disk, moved, nodes: Vec::new(), registry_user: "pi".to_owned() };
         let mut known = fs::read_to_string(machines.bench.lab().known_hosts()).expect("the host keys");
         for board in BOARDS {
             sh(&format!("cd upper; tar -cf ../card.tar {CARD}"), &machines.folder(board));
@@ -81,11 +84,18 @@ impl Machines {
         BOARDS.into_iter().for_each(|board| self.flash(board));
         self.faults.retain(|fault| matches!(fault, Fault::Registry | Fault::Target));
         self.heal();
+        self.set_registry_user("pi".to_owned());
         (self.moved, self.disk.1) = Default::default();
         let disk = &self.disk.0;
         self.bench
             .on(SERVER, &format!("rm -rf /srv/backup /srv/git; mkdir /srv/backup; blkdiscard -f {disk}"));
         sh("find . -mindepth 1 -maxdepth 1 ! -name cache -exec rm -r {} +", &self.bench.file(""));
+    }
+
+    /// The registry reads its users again when their file changes.
+    pub(super) fn set_registry_user(&mut self, user: String) {
+        self.bench.on(SERVER, &format!("sed -i 's/^[^:]*/{user}/' /srv/users"));
+        self.registry_user = user;
     }
 
     /// The files of a node on this computer.
@@ -135,7 +145,7 @@ impl Machines {
     /// Switches a board off, and gives it a blank card with an engine and the same host key.
     pub(super) fn flash(&mut self, board: &'static str) {
         self.switch_off(board);
-        let options = serde_json::json!({"insecure-registries": [format!("{}:5000", self.address(SERVER))]});
+        let options = serde_json::json!({"max-download-attempts": 4, "insecure-registries": [format!("{}:5000", self.address(SERVER))]});
         sh(            &format!(
                 "all='upper work docker containerd srv'; rm -rf $all || {{ chattr -Rf -i $all || true; rm -rf $all; }}
                  mkdir $all srv/notes; cd upper; tar -xf ../card.tar; mkdir etc/docker etc/network
@@ -143,6 +153,7 @@ impl Machines {
                  printf '[Manager]\\nDefaultDeviceTimeoutSec=10s\\n' >etc/systemd/system.conf.d/disk.conf
                  echo '{options}' >etc/docker/daemon.json"
             ), &self.folder(board));
+        others::plant_on_card(&self.folder(board).join("upper"));
     }
 
     /// Switches a board off. It gets its other address at the next boot.
@@ -183,6 +194,11 @@ impl Machines {
             let boot = "timeout 90 systemctl is-system-running --wait; systemctl is-active ssh";
             self.bench.succeeds_on(board, boot);
         }
+        self.find_boards();
+    }
+
+    /// A board has another first process after each boot.
+    pub(super) fn find_boards(&mut self) {
         self.nodes = self.bench.lab().nodes();
         self.nodes.retain(|node| node.pid.is_some() && node.name != SERVER);
     }
@@ -221,7 +237,10 @@ impl Machines {
                 Fault::Power(board) => off.push(board),
                 Fault::Cable(board) => self.set_link(board, "up"),
                 Fault::Disk => self.reboot_with_the_disk(),
-                Fault::Registry => registry::configure(&self.bench, SERVER, ""),
+                Fault::Registry => {
+                    registry::configure(&self.bench, SERVER, "");
+                    self.set_registry_user(self.registry_user.clone());
+                }
                 Fault::Target => drop(self.bench.on(SERVER, "systemctl reset-failed; systemctl start ssh")),
             }
         }

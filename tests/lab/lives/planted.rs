@@ -1,5 +1,6 @@
 //! The checker must be able to fail: a fault for each rule is planted behind skep's back.
 
+use super::effect;
 use super::files::PLANTED;
 use super::home::Home;
 use super::life::Life;
@@ -89,4 +90,30 @@ pub(super) fn run() {
         life.shrunk(|life| (has(life, "cable") && has(life, "night")).then(|| life.clone())).script();
     let again = Life::read(script.split('\'').nth(1).expect("the value of the variable"));
     assert_eq!(Vec::from_iter(again.steps.iter().map(|step| step.number)), [2, 6]);
+}
+
+pub(super) fn effects() {
+    let life = Life::read("0 trixie 2 1 Floating");
+    let machines = &mut Machines::new(&life.release);
+    let home = &mut Home::set_up(machines, &life);
+    assert!(home.failures.is_empty(), "{}", home.failures[0].broken);
+    for (command, thing) in
+        [("docker secret rm web_word-mine", "(secret)"), ("sed -i /printer/d /etc/hosts", "printer` (n2)")]
+    {
+        home.skep(&format!("ssh n2 -- {command} >/dev/null"));
+        has_found(home, Rule::Others, thing);
+    }
+
+    let view = home.calm();
+    home.report(effect::untrue_warning("web_db  stays down: no node fits  until you fix that", &view));
+    has_found(home, Rule::Warnings, "web_db");
+
+    for (fault, text) in [
+        ("iptables -I INPUT -p udp --dport 4789 -j DROP", "does not reach one on n3"),
+        ("p=$(command -v dockerd); cp $p $p.new; mv $p.new $p", "dockerd on n3"),
+    ] {
+        home.machines.bench.on("n3", fault);
+        home.report(home.not_in_effect("up", &view));
+        has_found(home, Rule::Effect, text);
+    }
 }

@@ -1,0 +1,69 @@
+//! The rules that a command which has succeeded is in effect, and that its warnings have come true.
+
+use std::fs;
+
+use super::home::Home;
+use crate::checker::view::{Container, View};
+use crate::checker::{Broken, Rule, neighbours};
+use crate::support::lasting;
+
+const DAEMONS: [&str; 4] = ["dockerd", "containerd", "keepalived", "skep"];
+/// These start engines, or let them join.
+const ABOUT_NODES: [&str; 6] = ["up", "start", "node reboot", "node add", "node replace", "swarm restore"];
+
+impl Home<'_> {
+    pub(super) fn not_in_effect(&self, command: &str, view: &View) -> Option<Broken> {
+        if !ABOUT_NODES.iter().any(|words| command.starts_with(words)) {
+            return None;
+        }
+        let wrong = old_program(view).or_else(|| lasting(30, || self.parted_tasks(&self.machines.view())))?;
+        Some(Rule::Effect.broken(format!("has returned 0, but {wrong}")))
+    }
+
+    /// One task on each member asks that of the next member, in the stack's network.
+    fn parted_tasks(&self, view: &View) -> Option<String> {
+        let network = format!("{}_default", self.stack());
+        let with_address = |(host, container): (&str, &Container)| {
+            let found = view.hosts[host].get(&format!("/containers/{}/json", container.id))?;
+            let address = found["NetworkSettings"]["Networks"][&network]["IPAddress"].as_str()?.to_owned();
+            Some((host.to_owned(), container.id.clone(), address))
+        };
+        let mut tasks =
+            Vec::from_iter(view.containers().filter(|(_, it)| view.wants(it)).filter_map(with_address));
+        tasks.dedup_by_key(|(host, ..)| host.clone());
+        let [(from, ..), (to, ..)] = neighbours(&tasks).find(|[(host, id, _), (.., address)]| {
+            !self.machines.try_on(host, &format!("docker exec {id} ping -c1 -W2 {address}"))
+        })?;
+        Some(format!("a task on {from} does not reach one on {to}"))
+    }
+}
+
+fn old_program(view: &View) -> Option<String> {
+    for (name, host) in &view.hosts {
+        for process in fs::read_dir(host.root.join("proc")).into_iter().flatten().flatten() {
+            let program = fs::read_link(process.path().join("exe")).unwrap_or_default();
+            if let Some(daemon) =
+                DAEMONS.iter().find(|daemon| program.ends_with(format!("{daemon} (deleted)")))
+            {
+                return Some(format!("{daemon} on {name} does not run its installed program"));
+            }
+        }
+    }
+    None
+}
+
+/// Compares the last row of each service in the tables of a plan with what runs.
+pub(super) fn untrue_warning(plan: &str, view: &View) -> Option<Broken> {
+    for service in view.services() {
+        let start = format!("{}  ", service.name);
+        let Some(row) = plan.lines().rev().find_map(|line| line.trim().strip_prefix(&start)) else {
+            continue;
+        };
+        let has_a_task = view.containers().any(|(_, it)| it.service == service.name && view.wants(it));
+        let stays_down = row.contains("stays down") || row.contains("until `skep");
+        if (stays_down && has_a_task) || (row.contains("moves to") && !has_a_task) {
+            return Some(Rule::Warnings.broken(format!("was wrong about {}: {}", service.name, row.trim())));
+        }
+    }
+    None
+}

@@ -1,0 +1,146 @@
+//! Steps with the commands that a user needs once a year.
+
+use std::fs;
+
+use super::commands::{node, run};
+use super::faults::{announce, cause, flash, working};
+use super::home::Home;
+use super::life::Feature;
+use super::machines::{Fault, SERVER, TAGS};
+use crate::random::Random;
+
+/// Lets apt believe that the installed engine is older than the one that it offers.
+const AGE_THE_ENGINE: &str =
+    r"sed -i '/^Package: docker.io$/,/^$/s/^Version: .*/&~old/' /var/lib/dpkg/status";
+
+/// Half of the time, the option for one node.
+fn some_limit(home: &Home, random: &mut Random) -> String {
+    match random.pick(home.nodes()) {
+        Some(node) if random.one_in(2) => format!(" --limit {}", node.name),
+        _ => String::new(),
+    }
+}
+
+pub(super) fn upgrade(home: &mut Home, random: &mut Random) -> Option<()> {
+    let board = working(home, random)?.board;
+    home.note(&format!("a newer engine for {board}"));
+    home.machines.try_on(board, AGE_THE_ENGINE);
+    run(home, &format!("upgrade engine{}", some_limit(home, random)))
+}
+
+/// A lab node only gets its disk at a boot by the test.
+pub(super) fn reboot(home: &mut Home, random: &mut Random) -> Option<()> {
+    let node = node(home, random, |node| home.machines.disk.1 != Some(node.board))?;
+    run(home, &format!("node reboot {}", node.name))
+}
+
+/// The cleaned host joins again at once.
+pub(super) fn purge(home: &mut Home, random: &mut Random) -> Option<()> {
+    let node =
+        node(home, random, |node| !node.is_needed && !node.is_manager && home.machines.answers(node.board))?;
+    if home.skep(&format!("node rm {} --purge", node.name)).code == 0 {
+        home.skep(&format!("node add root@{} --name {}", home.machines.address(node.board), node.name));
+    }
+    Some(())
+}
+
+/// A manager loses its power while the swarm is locked.
+pub(super) fn lock(home: &mut Home, random: &mut Random) -> Option<()> {
+    let manager = node(home, random, |node| node.is_manager && home.machines.faults.is_empty())?;
+    let printed = home.skep("swarm lock").stdout;
+    if let Some(key) = printed.split_whitespace().find(|word| word.starts_with("SWMKEY")) {
+        announce(home, &format!("power cut of {}", manager.board));
+        home.machines.reboot(&[manager.board]);
+        home.write("stdin", key);
+        home.ask("swarm unlock");
+        home.write("stdin", "");
+    }
+    run(home, "swarm lock --off")
+}
+
+/// All cards are lost, and so are the user's journals. One worker may get its power only later.
+pub(super) fn total_loss(home: &mut Home, random: &mut Random) -> Option<()> {
+    if !home.machines.faults.is_empty() {
+        return None;
+    }
+    let key = home.machines.bench.lab().key().display().to_string();
+    if home.skep("volume backup").code != 0
+        || home.skep(&format!("swarm backup -o all.age -r {key}.pub")).code != 0
+    {
+        return Some(());
+    }
+    let mut boards = Vec::from_iter(home.nodes().iter().map(|node| node.board));
+    let late = random.pick(home.nodes()).filter(|node| !node.is_manager);
+    announce(home, &format!("blank cards for {boards:?}"));
+    boards.iter().for_each(|board| flash(home, board));
+    if let Some(late) = late {
+        home.note(&format!("{} stays off", late.board));
+        boards.retain(|board| *board != late.board);
+        home.machines.cause(Fault::Power(late.board));
+    }
+    home.machines.switch_on(&boards);
+    home.forget_the_swarm();
+    run(home, &format!("swarm restore all.age -k {key}"))
+}
+
+/// The node of a store dies, and the user gives it up.
+pub(super) fn lost(home: &mut Home, random: &mut Random) -> Option<()> {
+    let board = random.pick(&home.stores)?.board.clone()?;
+    let node = home.nodes().into_iter().find(|node| node.board == board)?;
+    cause(home, Fault::Power(node.board));
+    run(home, &format!("volume restore --lost {}", node.name))
+}
+
+/// The user confirms the copy that has the rows.
+pub(super) fn use_copy(home: &mut Home, random: &mut Random) -> Option<()> {
+    let store = random.pick(&home.stores)?;
+    let node = home.nodes().into_iter().find(|node| store.board.as_deref() == Some(node.board))?;
+    run(home, &format!("volume use {} {}", store.name, node.name))
+}
+
+pub(super) fn upkeep(home: &mut Home, random: &mut Random) -> Option<()> {
+    let mut commands = vec!["image prune".to_owned(), format!("stack recreate-volumes {}", home.stack())];
+    if home.features.contains(&Feature::Backup) {
+        home.failed_jobs.insert("backup");
+        commands.extend(["volume repair", "volume backup --check"].map(str::to_owned));
+    }
+    run(home, &(random.pick(commands)? + &some_limit(home, random)))
+}
+
+pub(super) fn image(home: &mut Home, random: &mut Random) -> Option<()> {
+    let board = working(home, random)?.board;
+    let name = format!("localhost/own:{}", random.pick(TAGS)?);
+    let make = format!(
+        "tar -c /etc/hostname | docker import - {name} && docker save -o /run/own.tar {name} && docker rmi {name}"
+    );
+    home.machines.bench.try_on(board, &make)?;
+    fs::copy(home.machines.bench.path_on(board, "/run/own.tar"), home.machines.bench.file("own.tar"))
+        .expect("the image");
+    home.skep(&format!("image push {name} --from own.tar{}", some_limit(home, random)));
+    run(home, &format!("image rm {name}"))
+}
+
+/// A push arrives during a pause.
+pub(super) fn pause(home: &mut Home, random: &mut Random) -> Option<()> {
+    home.skep("serve pause");
+    super::edits::push(home, random);
+    home.skep("serve webhook --rotate");
+    home.skep("serve resume");
+    home.serve_now("");
+    Some(())
+}
+
+/// The registry gets another user, and refuses the one that the swarm has stored.
+pub(super) fn login(home: &mut Home, random: &mut Random) -> Option<()> {
+    if home.machines.faults.contains(&Fault::Registry) {
+        return None;
+    }
+    let user = format!("pi{}", random.below(1000));
+    home.note(&format!("the registry only knows {user}"));
+    home.write(
+        "config.json",
+        &crate::registry::login_of(&user, &format!("{}:5000", home.machines.address(SERVER))),
+    );
+    home.machines.set_registry_user(user);
+    run(home, "up")
+}
