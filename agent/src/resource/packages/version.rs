@@ -10,6 +10,9 @@ pub fn fits(wanted: &str, version: &str) -> bool {
 
 /// Whether every version that fits `wanted` is older than the installed one. Only the numbers are compared.
 pub fn is_older(wanted: &str, installed: &str) -> bool {
+    if fits(wanted, installed) {
+        return false;
+    }
     let numbers =
         |text: &str| -> Vec<Option<u64>> { text.split('.').map(|part| part.parse().ok()).collect() };
     let known = plain(wanted).split('*').next().unwrap_or_default().trim_end_matches('.');
@@ -102,5 +105,11 @@ mod tests {
         ] {
             assert_eq!(is_older(wanted, installed), expected, "{wanted} {installed}");
         }
+    }
+
+    #[test]
+    fn a_pattern_that_fits_is_not_older() {
+        assert!(!is_older("2*", "26.1.5+dfsg1-9"));
+        assert!(is_older("25*", "26.1.5+dfsg1-9"));
     }
 }
