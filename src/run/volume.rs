@@ -12,14 +12,17 @@ pub(crate) mod swarm_file;
 pub(crate) mod take_back;
 pub(crate) mod take_over;
 
+use std::collections::BTreeSet;
+
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::{Purpose, Unrepairable};
 use skep_event::Command;
 use skep_inventory::did_you_mean;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
-use skep_plan::cluster::volume_backups::shrunk;
-use skep_plan::plan::Plan;
+use skep_plan::cluster::volume_backups::{failed_runs, shrunk};
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::{Action, Plan, Step};
 use skep_view::report::{Level, finding};
 use skep_volumes::choice::{self, Choice};
 use skep_volumes::moves::{self, Move};
@@ -95,13 +98,32 @@ pub(crate) async fn back_up(
 
 async fn warn_of_shrunk(flow: &mut Workflow<'_>) {
     flow.look_again().await;
-    let printer = flow.run.common.printer();
     for (node, host) in &flow.fleet.hosts {
         let entries = host.facts.backup.iter().flat_map(|has| &has.state.volumes);
-        for warning in entries.filter_map(|(name, entry)| shrunk(node, name, entry)) {
-            flow.run.reporter.pause(|| printer.note(&finding(Level::Warning, &warning, printer.stderr())));
-        }
+        entries.filter_map(|(name, entry)| shrunk(node, name, entry)).for_each(|it| warn(flow, &it));
     }
+}
+
+/// The nodes that back up data which have just become the real copy.
+fn arrivals<'p>(plans: impl IntoIterator<Item = &'p Plan>) -> BTreeSet<NodeName> {
+    let steps = plans.into_iter().flat_map(Plan::steps).map(|(_, step)| step);
+    steps.filter(|step| is_first_backup(step)).map(|step| step.node.clone()).collect()
+}
+
+fn is_first_backup(step: &Step) -> bool {
+    matches!(step.action, Action::Backup(BackupAction::Copy { purpose: Purpose::Arrived, .. }))
+}
+
+/// Such a backup does not fail its run, because the services run. Call this after the hosts were read again.
+fn warn_of_failed_backups(flow: &Workflow<'_>, nodes: &BTreeSet<NodeName>) {
+    for (node, host) in flow.fleet.hosts.iter().filter(|(node, _)| nodes.contains(node)) {
+        host.facts.backup.iter().flat_map(|has| failed_runs(node, has)).for_each(|it| warn(flow, &it));
+    }
+}
+
+fn warn(flow: &Workflow<'_>, warning: &Finding) {
+    let printer = flow.run.common.printer();
+    flow.run.reporter.pause(|| printer.note(&finding(Level::Warning, warning, printer.stderr())));
 }
 
 /// Repairs the repositories that are known to be damaged. If none is, or with `--limit`, it reads those of all chosen nodes.
@@ -133,7 +155,11 @@ pub(crate) async fn choose(common: &Common, choice: Choice, words: Vec<String>) 
         catalog::read_for(flow.connections(), &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() })
             .await;
     let plan = choice::plan(&catalog, &Choice { volume: catalog.data_name(&choice.volume), ..choice });
-    make(&mut flow, plan).await;
+    let arrivals = arrivals([&plan]);
+    if make(&mut flow, plan).await && !arrivals.is_empty() {
+        flow.look_again().await;
+        warn_of_failed_backups(&flow, &arrivals);
+    }
     standby::prepare_after(&flow).await;
     Ok(flow.end().await)
 }

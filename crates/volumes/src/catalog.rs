@@ -75,6 +75,8 @@ pub struct Catalog {
     pub readiness: BTreeMap<NodeName, Readiness>,
     /// For each node whose holder answers: that holder, and the newest copies there.
     pub on_holders: BTreeMap<NodeName, (NodeName, State)>,
+    /// The holder of each node's repository, also if that holder is off.
+    pub holder_of: BTreeMap<NodeName, NodeName>,
 }
 
 /// How much of the target was read.
@@ -108,6 +110,9 @@ impl Catalog {
             if let Some(has) = &facts.backup {
                 catalog.readiness.extend(has.readiness.clone().map(|own| (node.clone(), own)));
                 catalog.add_held(node, has, &facts.surroundings.holding);
+                if target == 0 && has.state.repository.starts_with(NODES) {
+                    catalog.add_holders(node, &has.peers);
+                }
             }
             for (number, state) in facts.backup.iter().flat_map(|has| has.states()).enumerate() {
                 // The inventory of `skep serve` has no `backup`.
@@ -142,6 +147,17 @@ impl Catalog {
                 && Peer::holder_of(&has.peers, &note.repository).is_some_and(|peer| peer.name == holder.0)
             {
                 self.on_holders.insert(note.repository.as_str().into(), (holder.clone(), note.clone()));
+            }
+        }
+    }
+
+    /// A node that was off may have outdated settings. Each node knows its own holder best.
+    fn add_holders(&mut self, node: &NodeName, peers: &[Peer]) {
+        for peer in peers {
+            for held in peer.holds.iter().map(|name| NodeName::from(name.as_str())) {
+                if held == *node || !self.holder_of.contains_key(&held) {
+                    self.holder_of.insert(held, peer.name.as_str().into());
+                }
             }
         }
     }

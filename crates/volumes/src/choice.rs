@@ -147,6 +147,12 @@ fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> R
                 Whereabouts::Away(own, _) => {
                     (format!("if {own} is lost, "), catalog.without(volume, Some(&own)))
                 }
+                // A move would have nothing to bring.
+                Whereabouts::OnItsNode(own)
+                    if catalog.answers(&own) && catalog.volume(&own, volume).is_none() =>
+                {
+                    (String::new(), catalog.without(volume, Some(&own)))
+                }
                 found => (String::new(), found),
             };
             let help = match found {

@@ -101,6 +101,17 @@ impl Catalog {
         newest.map(|(node, _, last)| (node, last))
     }
 
+    /// Whether no other repository can have a newer backup: the node with the label has made this one of its present copy.
+    pub(super) fn is_end_of_history(&self, volume: &str, of: &NodeName, backup: &Snapshot) -> bool {
+        let place = self.member(of).and_then(|member| self.place(member, volume));
+        // A node that has just got the data, or is about to, may have a backup from an earlier stay.
+        let is_of_its_copy = self.entry(of, volume).is_none_or(|entry| backup.generation >= entry.generation);
+        self.home(volume).as_ref() == Some(of)
+            && !self.labelled(volume).is_empty()
+            && place != Some(Place::Restoring)
+            && is_of_its_copy
+    }
+
     /// Whether a node has made a later backup in the same history, as under a new name. Clocks may say otherwise.
     pub(super) fn is_superseded(&self, volume: &str, backup: &Snapshot) -> bool {
         self.entries(volume).any(|(_, entry)| {

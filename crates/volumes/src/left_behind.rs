@@ -12,6 +12,7 @@ use skep_stack::pins;
 use skep_stack::placement::eligible;
 
 use super::listing::{Row, RowState, row, rows};
+use super::out_of_reach::MissingHolder;
 use super::{Catalog, Whereabouts};
 
 /// What happens to a node.
@@ -82,12 +83,15 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
         let is_plain = |volume: &String| {
             other(volume) == on && catalog.without(volume, Some(node)) == Whereabouts::InBackups
         };
-        let help = match departure == Departure::Removal && is_off && !followed().all(is_plain) {
-            true => {
-                Vec::from_iter(followed().map(|volume| catalog.way_back(volume, Some(node), other(volume))))
-                    .join("; ")
-            }
-            false => help(catalog, first, on, departure),
+        let help = if own.iter().any(|row| leaving_holder(catalog, row).is_some()) {
+            format!(
+                "to keep them, stop here and switch {node} on; otherwise `skep status` then names what is left"
+            )
+        } else if departure == Departure::Removal && is_off && !followed().all(is_plain) {
+            let ways = followed().map(|volume| catalog.way_back(volume, Some(node), other(volume)));
+            Vec::from_iter(ways).join("; ")
+        } else {
+            help(catalog, first, on, departure)
         };
         Some(Finding::warning_of(node, message, help).risking(DataRisk::StayBehind))
     };
@@ -105,6 +109,9 @@ fn last_used(catalog: &Catalog, node: &NodeName) -> BTreeSet<String> {
 }
 
 fn described(catalog: &Catalog, row: &Row) -> String {
+    if let Some(holder) = leaving_holder(catalog, row) {
+        return format!("{} ({} {} too)", row.volume, holder.node, holder.keeps(&row.volume));
+    }
     let backup = match &row.backup {
         Some(last) if catalog.is_unconfirmed(&row.node, last) => {
             format!("backup {}, but the target cannot be read", age(last, catalog.now))
@@ -114,6 +121,11 @@ fn described(catalog: &Catalog, row: &Row) -> String {
         None => "no backup".to_owned(),
     };
     format!("{} ({backup})", row.volume)
+}
+
+/// The node of a row, if the backups of that volume leave with it.
+fn leaving_holder<'c>(catalog: &'c Catalog, row: &Row) -> Option<MissingHolder<'c>> {
+    catalog.known_missing_holder(&row.volume).filter(|holder| *holder.node == row.node)
 }
 
 /// Only its repository knows the backups of a machine that is lost.

@@ -16,6 +16,7 @@ pub mod moves;
 pub mod new_pins;
 mod new_place;
 pub mod old_labels;
+mod out_of_reach;
 mod projects;
 pub mod renames;
 pub mod restore;

@@ -106,6 +106,7 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         catalog.check_ready(node)?;
         hold.check_stop(node, wanted.force)?;
     }
+    catalog.check_holder(from)?;
     if !new.takes_tasks() {
         return Err(Finding::of(
             to,

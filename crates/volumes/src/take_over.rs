@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use skep_agent::backup::Snapshot;
 use skep_base::words::{list, typed_word};
 use skep_docker::Service;
-use skep_inventory::model::NodeName;
+use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::age;
 use skep_plan::cluster::volume_labels::Place;
@@ -74,6 +74,20 @@ pub fn refusal(catalog: &Catalog, lost: &NodeName, answers: bool) -> Option<Find
     Some(Finding::of(lost, message, help))
 }
 
+/// The warning about the Compose projects of a lost node. The inventory names their node, so the command leaves them there.
+pub fn projects_left(inventory: &Inventory, lost: &NodeName) -> Option<Finding> {
+    let projects = inventory.stacks.iter().filter(|stack| stack.compose_on.as_ref() == Some(lost));
+    let names = Vec::from_iter(projects.map(|stack| &stack.name));
+    if names.is_empty() {
+        return None;
+    }
+    let message = format!("these Compose projects stay down with {lost}: {}", list(&names));
+    Some(
+        Finding::warning(message)
+            .remedy("change their `compose_on`, and run `skep up`, which names the restore"),
+    )
+}
+
 /// What a message about a node that is down adds. None unless the command would start a service.
 pub fn advice(catalog: &Catalog, lost: &NodeName) -> Option<String> {
     let volumes =
@@ -123,6 +137,7 @@ impl Catalog {
             self.is_frequent(volume)
         };
         has_copy
+            && self.missing_holder(volume).is_none()
             && self.valid_on(volume) == [lost.clone()]
             && self.without(volume, Some(lost)) == Whereabouts::InBackups
             && Standby::of(self, volume, lost).receiver().is_ok()

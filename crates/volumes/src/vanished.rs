@@ -6,11 +6,12 @@
 use std::collections::BTreeSet;
 
 use skep_agent::backup::Snapshot;
-use skep_base::words::list;
+use skep_base::words::{list, typed_word};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 
 use super::Catalog;
+use super::restore::Route;
 
 impl Catalog {
     /// The repositories in which these nodes have noted their newest backups, by the names of their nodes.
@@ -39,7 +40,8 @@ impl Catalog {
     }
 }
 
-fn repository<'a>(node: &'a NodeName, backup: &'a Snapshot) -> &'a str {
+/// The name of the repository that has a backup which this node has noted.
+pub(super) fn repository<'a>(node: &'a NodeName, backup: &'a Snapshot) -> &'a str {
     backup.node.as_ref().unwrap_or(&node.0)
 }
 
@@ -57,4 +59,27 @@ pub fn warning(catalog: &Catalog) -> Option<Finding> {
     let help = "check that the target has its disk, and run `skep volume backup`; if that finds no repository, \
                 `skep up` makes a new one";
     Some(Finding::warning(message).remedy(help))
+}
+
+/// The refusal of a restore whose repository has no backup of its volume.
+pub fn refusal(catalog: &Catalog, Route { volume, of, on }: &Route) -> Finding {
+    let word = typed_word(volume);
+    let message = format!("{of} has no backup of {volume}");
+    let is_noted = catalog.newest_backup(volume).is_some_and(|(newest, _)| newest == of);
+    if !is_noted || catalog.absence(volume).is_none() {
+        return Finding::new(&[], message, format!("`skep volume ls {word}` lists them"));
+    }
+    let mut rest = catalog.clone();
+    if let Some(entry) = rest.states.get_mut(of).and_then(|state| state.volumes.get_mut(volume)) {
+        entry.backup = None;
+    }
+    let way = match rest.newest_backup(volume) {
+        Some((other, _)) => format!("`skep volume restore {word} --of {other} --on {on}` takes an older one"),
+        None => rest.way_back(volume, catalog.home(volume).as_ref(), &on.0),
+    };
+    Finding::new(
+        &[],
+        message,
+        format!("check that the target has its disk; if they are gone for good, {way}"),
+    )
 }

@@ -9,7 +9,7 @@ use skep_plan::cluster::volume_backups::age;
 use skep_plan::cluster::volume_labels::Place;
 
 use super::copies::how_to_choose;
-use super::{Catalog, Whereabouts, new_place};
+use super::{Catalog, Repositories, Whereabouts, new_place};
 
 /// Why a service waits, and what helps.
 pub(super) struct Absence {
@@ -116,20 +116,7 @@ impl Catalog {
     /// Only here does skep advise `--empty` for a volume that has had data.
     pub(super) fn words_for(&self, volume: &str, found: &Whereabouts, on: &str) -> String {
         let word = typed_word(volume);
-        let restore = format!("`skep volume restore {word} --on {on}");
-        let newer = self.newer_at_other_target(volume).map(|(target, _)| target - 1);
-        let own =
-            self.newest_backup(volume).filter(|(of, last)| newer.is_none() && !self.has_vanished(of, last));
-        let backup = match (own, newer.as_ref().or(self.at_other_target.get(volume))) {
-            (Some((_, last)), _) if self.repositories == super::Repositories::Read => {
-                Some(format!("{restore}` starts it from its newest backup, which is {}", age(last, self.now)))
-            }
-            (Some(_), _) => Some(format!("{restore}` starts it from its newest backup")),
-            (None, Some(target)) => {
-                Some(format!("{restore} --target {}` starts it from its newest backup there", target + 1))
-            }
-            (None, None) => None,
-        };
+        let backup = self.way_to_backup(volume, on);
         let dumps = self.dumps_of(volume, self.swarm.specs());
         match found {
             Whereabouts::OnItsNode(node) | Whereabouts::OnOtherNode(node) => {
@@ -137,6 +124,7 @@ impl Catalog {
             }
             Whereabouts::Away(node, _) => format!("switch {node} on, which has a copy"),
             Whereabouts::Unsure(nodes) => match (&nodes[..], backup) {
+                ([], Some(backup)) if self.known_missing_holder(volume).is_some() => backup,
                 ([], _) if self.may_have_other_backups(volume) => {
                     "`skep volume ls` compares its copies with the backups, and names the way".to_owned()
                 }
@@ -149,8 +137,11 @@ impl Catalog {
                 ([node], None) => format!("`skep volume use {word} {node}` keeps the files on {node}"),
                 _ => format!("{} have files in it; {}", list(nodes), how_to_choose(volume, nodes)),
             },
-            Whereabouts::InBackups => backup
-                .unwrap_or_else(|| format!("{restore}` starts it from its newest backup, if it has one")),
+            Whereabouts::InBackups => backup.unwrap_or_else(|| {
+                format!(
+                    "`skep volume restore {word} --on {on}` starts it from its newest backup, if it has one"
+                )
+            }),
             Whereabouts::Nowhere if !dumps.is_empty() => {
                 format!("run `skep volume use {word} {on} --empty`, and load its dump in {}", list(&dumps))
             }
@@ -159,6 +150,33 @@ impl Catalog {
                     "it has no backup, so `skep volume use {word} {on} --empty` starts it without its data"
                 )
             }
+        }
+    }
+
+    /// How the services of a volume get its newest backup. None if skep knows of no backup.
+    fn way_to_backup(&self, volume: &str, on: &str) -> Option<String> {
+        let restore = format!("`skep volume restore {} --on {on}", typed_word(volume));
+        let at_target =
+            |target: usize| format!("{restore} --target {target}` starts it from its newest backup there");
+        let other_target = self.at_other_target.get(volume).map(|place| at_target(place + 1));
+        if let Some((target, _)) = self.newer_at_other_target(volume) {
+            return Some(at_target(target));
+        }
+        if let Some(holder) = self.known_missing_holder(volume) {
+            let has_the_data = self.whereabouts(volume) == Whereabouts::Away(holder.node.clone(), None);
+            let help = if has_the_data { holder.help_without_it(volume) } else { holder.help(volume) };
+            return Some(other_target.unwrap_or(help));
+        }
+        let newest = self.newest_backup(volume).filter(|(of, last)| !self.has_vanished(of, last));
+        let way = format!("{restore}` starts it from its newest backup");
+        match (newest, self.missing_holder(volume)) {
+            (None, _) if other_target.is_some() => other_target,
+            (_, Some(holder)) => Some(format!("{way}, unless {} keeps that backup", holder.node)),
+            (Some((_, last)), None) if self.repositories == Repositories::Read => {
+                Some(format!("{way}, which is {}", age(last, self.now)))
+            }
+            (Some(_), None) => Some(way),
+            (None, None) => None,
         }
     }
 }

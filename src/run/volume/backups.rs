@@ -11,9 +11,9 @@ use skep_base::words::{count, typed_word};
 use skep_exec::apply::backup::listed_snapshots;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
-use skep_volumes::Catalog;
 use skep_volumes::restore::Route;
 use skep_volumes::snapshots::{Listed, Moment, one_history, pick};
+use skep_volumes::{Catalog, vanished};
 
 use super::catalog;
 use crate::run::connections::Connections;
@@ -92,7 +92,7 @@ impl<'a> Backups<'a> {
     /// The backup that the user means. An earlier one may be from a node that had the volume before, unless they name a node.
     pub(crate) async fn choose(
         &mut self,
-        Route { volume, of, .. }: &Route,
+        route @ Route { volume, of, .. }: &Route,
         moment: Option<&Moment>,
         is_named: bool,
     ) -> Result<Listed, Finding> {
@@ -119,13 +119,12 @@ impl<'a> Backups<'a> {
             .states
             .get(of)
             .and_then(|state| Some(&*state.volumes.get(volume)?.backup.as_ref()?.id));
+        if all.is_empty() {
+            return Err(vanished::refusal(self.catalog, route));
+        }
         pick(&all, moment, newest, &Zoned::now()).cloned().ok_or_else(|| {
-            let which = if all.is_empty() { "no backup" } else { "no such backup" };
-            Finding::new(
-                &[],
-                format!("{of} has {which} of {volume}"),
-                format!("`skep volume ls {}` lists them", typed_word(volume)),
-            )
+            let help = format!("`skep volume ls {}` lists them", typed_word(volume));
+            Finding::new(&[], format!("{of} has no such backup of {volume}"), help)
         })
     }
 }

@@ -12,7 +12,7 @@ use skep_volumes::{Catalog, Repositories};
 
 use super::backups::{self, Backups};
 use super::catalog::{self, Sizes, Wanted};
-use super::{make, standby, with_backups};
+use super::{arrivals, make, standby, warn_of_failed_backups, with_backups};
 use crate::run::Run;
 use crate::run::connections::Connections;
 use crate::run::execute;
@@ -119,6 +119,7 @@ pub(super) async fn carry_out(flow: &mut Workflow<'_>, wanted: &Restore, plan: P
         }
     }
     flow.look_again().await;
+    warn_of_failed_backups(flow, &arrivals(parts));
     let restored: Vec<_> = parts.iter().flat_map(Plan::steps).map(|(_, step)| &step.node).collect();
     let hosts = flow.fleet.hosts.iter().filter(|(node, _)| restored.contains(node));
     let is_meant = |name: &String| {

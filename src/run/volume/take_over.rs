@@ -1,13 +1,11 @@
 //! `skep volume restore --lost NODE`.
 
-use skep_agent::backup::Purpose;
 use skep_agent::backup::places::repository_name;
 use skep_event::{Command, Event};
 use skep_exec::apply::backup::listed_snapshots;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_plan::plan::backup::BackupAction;
-use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_plan::plan::{PhaseName, Plan};
 use skep_volumes::restore::{self, Restore, Route};
 use skep_volumes::snapshots::Listed;
 use skep_volumes::{Catalog, take_over};
@@ -15,7 +13,7 @@ use skep_volumes::{Catalog, take_over};
 use super::backups::{self, Backups};
 use super::catalog::{self, Wanted};
 use super::restore::{Selection, carry_out, choose};
-use super::with_backups;
+use super::{is_first_backup, with_backups};
 use crate::run::Run;
 use crate::run::connections::Connections;
 use crate::run::failure::Failure;
@@ -73,6 +71,7 @@ pub(crate) async fn run(
     if plan == Plan::default() {
         flow.run.note(&format!("no service of the swarm waits for data of {lost}"));
     }
+    plan.warn(take_over::projects_left(&inventory, lost));
     carry_out(&mut flow, wanted, plan, &parts).await;
     Ok(flow.end().await)
 }
@@ -103,13 +102,10 @@ async fn read(
 
 /// No service should stay down while another one gets its first backup.
 fn with_backups_last(parts: &[Plan]) -> Vec<Plan> {
-    let is_backup = |step: &Step| {
-        matches!(step.action, Action::Backup(BackupAction::Copy { purpose: Purpose::Arrived, .. }))
-    };
     let mut starts = Vec::new();
     let mut backups = Vec::new();
     for part in parts {
-        let (backup, start) = part.steps().map(|(_, step)| step.clone()).partition(is_backup);
+        let (backup, start) = part.steps().map(|(_, step)| step.clone()).partition(is_first_backup);
         starts.push(Plan::of(PhaseName::Backup, start));
         backups.push(Plan::of(PhaseName::Backup, backup));
     }

@@ -4,7 +4,7 @@ use std::fs;
 
 use super::skep;
 use super::standby::{HELD, NODES, copied, lab, sections, write_page};
-use super::store::{RESTIC, flash_again, shows, switch_off};
+use super::store::{RESTIC, flash_again, shows, switch_off, switch_on};
 use crate::addresses::power_cut;
 use crate::support::{Bench, Run};
 
@@ -111,4 +111,28 @@ pub(super) fn new_address() {
     skep(bench, "volume backup web_db").exits(0);
     assert_eq!(backups(bench)[..1], first);
     assert_eq!(bench.on("n1", &copied("n2")), "second\n");
+}
+
+/// n4 takes over from n2, whose backups it holds, and is lost before its own first backup.
+pub(super) fn only_copy() {
+    let bench = &lab("only-copy", None);
+    up_with(bench, "").exits(0);
+    skep(bench, "volume backup web_db").exits(0);
+    switch_off(bench, "n2");
+    bench.on("n4", &format!("iptables -I OUTPUT -d {} -p tcp --dport 22 -j REJECT", bench.address("n1")));
+    skep(bench, "volume restore web_db --on n4").exits(0).says("n4 has failed");
+    shows(bench, "n4", "web_db", "first");
+    switch_off(bench, "n4");
+
+    skep(bench, "status").prints("unless n4 keeps that backup").never("--lost");
+    let refusal =
+        "switch n4 on, which may keep the newest backup of web_db; if it is lost, run `skep node rm n4`";
+    skep(bench, "volume restore web_db --on n1").exits(6).prints(refusal);
+    skep(bench, "node rm n4").exits(0).prints("web_db (n4 may keep the newest backup of web_db too)");
+    switch_on(bench, "n2");
+    skep(bench, "up");
+    skep(bench, "volume ls").prints("`skep volume use web_db n2`");
+    skep(bench, "volume use web_db n2").exits(0);
+    shows(bench, "n2", "web_db", "first");
+    skep(bench, "status").exits(0);
 }

@@ -20,12 +20,18 @@ pub fn failed(node: &NodeName, has: &Installed) -> Option<Finding> {
 pub fn all_failed(node: &NodeName, has: &Installed) -> Vec<Finding> {
     let mut all = Vec::from_iter(has.states().filter_map(|state| damage(node, state)));
     all.extend(after_restore(node, has, |_| true));
-    for (number, state) in has.states().enumerate() {
-        let to = if number == 0 { String::new() } else { format!(" to {}", state.repository) };
-        all.extend(failure(node, state, &to));
-    }
+    all.extend(failed_runs(node, has));
     all.extend(has.state.volumes.iter().filter_map(|(name, entry)| shrunk(node, name, entry)));
     all
+}
+
+/// The failure of the last backup, for each target that has one.
+pub fn failed_runs(node: &NodeName, has: &Installed) -> Vec<Finding> {
+    let at_target = |(number, state): (usize, &State)| {
+        let to = if number == 0 { String::new() } else { format!(" to {}", state.repository) };
+        failure(node, state, &to)
+    };
+    has.states().enumerate().filter_map(at_target).collect()
 }
 
 fn damage(node: &NodeName, state: &State) -> Option<Finding> {

@@ -12,6 +12,7 @@ use skep_stack::pins;
 use super::{Restore, Route};
 use crate::catalog::only;
 use crate::copies::{is_unique, warning};
+use crate::vanished::repository;
 use crate::{Catalog, Repositories, Whereabouts};
 
 /// Where each volume comes from and goes to, or why that is not clear.
@@ -191,8 +192,23 @@ fn refuse_older(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<(),
     }
 }
 
-/// The node whose backups of a volume count.
+/// The node whose backups of a volume count. Fails if they cannot be read.
 pub fn source_of(
+    catalog: &Catalog,
+    wanted: &Restore,
+    volume: &str,
+    on: Option<&NodeName>,
+) -> Result<NodeName, Finding> {
+    let of = best_source(catalog, wanted, volume, on)?;
+    catalog.check_holder(&of)?;
+    // It may be in the repository of an earlier name.
+    if let Some(last) = catalog.newest_copy(&of, volume) {
+        catalog.check_holder(&repository(&of, last).into())?;
+    }
+    Ok(of)
+}
+
+fn best_source(
     catalog: &Catalog,
     wanted: &Restore,
     volume: &str,
@@ -211,14 +227,15 @@ pub fn source_of(
         return Ok(own.clone());
     }
     let (home, newest) = (catalog.home(volume).filter(|_| is_single), catalog.newest_backup(volume));
-    // A node that a restore is about to fill may only have had the data long ago.
-    let is_at_home = newest.is_some_and(|(of, _)| {
-        Some(of) == home.as_ref() && !has_label(catalog, of, volume, Place::Restoring)
-    }) && !catalog.labelled(volume).is_empty();
-    if let (Repositories::Failed(fault), false) = (&catalog.repositories, is_at_home) {
+    let is_settled =
+        is_single && newest.is_some_and(|(of, last)| catalog.is_end_of_history(volume, of, last));
+    if let Repositories::Failed(fault) = &catalog.repositories
+        && !is_settled
+    {
         let message =
             format!("the newest backup of {volume} may be in a repository that cannot be read: {fault}");
-        let help = fault.help.iter().cloned().chain(["`--of NODE` takes the backups of one node".to_owned()]);
+        let cure = catalog.missing_holder(volume).map(|holder| holder.help(volume)).or(fault.help.clone());
+        let help = cure.into_iter().chain(["`--of NODE` takes the backups of one node".to_owned()]);
         return Err(Finding::new(&[], message, Vec::from_iter(help).join("; ")));
     }
     let Some((of, last)) = newest else {
@@ -271,26 +288,31 @@ fn refuse_rivals(
             has_label(catalog, node, volume, Place::Lost) && catalog.has_files(node, volume);
         noted.as_ref() == Some(node) || (home == Some(node) && may_have_the_disk)
     };
+    let is_rival = |node, entry: &Entry, own: &Snapshot| {
+        if last.generation > 0 {
+            let is_later_in_older_generation = own.time > last.time && entry.generation < last.generation;
+            return is_later_in_older_generation && has_had_the_label(node);
+        }
+        let has_a_copy = entry.presence != Presence::Gone && !catalog.former.contains(node);
+        let is_other_history = own.id != last.id && !catalog.is_superseded(volume, own);
+        home.is_none() && (has_a_copy || (is_restoring(of) && is_other_history))
+    };
     let mut rivals = Vec::new();
     for (node, entry) in catalog.entries(volume) {
-        let Some(own) = &entry.backup else { continue };
-        let is_rival = if last.generation == 0 {
-            let has_a_copy = entry.presence != Presence::Gone && !catalog.former.contains(node);
-            let is_other_history = own.id != last.id && !catalog.is_superseded(volume, own);
-            home.is_none() && (has_a_copy || (is_restoring(of) && is_other_history))
-        } else {
-            own.time > last.time && entry.generation < last.generation && has_had_the_label(node)
-        };
-        if is_rival || node == of {
+        if entry.backup.as_ref().is_some_and(|own| node == of || is_rival(node, entry, own)) {
             rivals.push(node);
         }
     }
     match rivals.iter().min_by_key(|node| (is_restoring(node), !has_had_the_label(node))) {
         Some(likely) if rivals.len() > 1 => {
-            let help = if rivals.iter().any(|node| is_restoring(node)) {
-                format!("`skep volume restore {} --of {likely}` finishes its restore", typed_word(volume))
-            } else {
-                format!("choose one: `--of {likely}`")
+            let restore = format!("skep volume restore {} --of {likely}", typed_word(volume));
+            let help = match rivals.iter().find(|node| is_restoring(node)) {
+                Some(node) if catalog.answers(node) => format!("`{restore}` finishes its restore"),
+                Some(node) => format!(
+                    "switch {node} on; if it is lost, `{restore} --on {}` restores it elsewhere",
+                    catalog.other_node(volume, Some(node))
+                ),
+                None => format!("choose one: `--of {likely}`"),
             };
             Err(Finding::new(&[], format!("{} have backups of {volume}", list(&rivals)), help))
         }

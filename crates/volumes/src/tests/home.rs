@@ -116,11 +116,10 @@ impl Home {
         self.backups.iter().map(|(files, _)| *files).max_by_key(|files| files.line)
     }
 
-    /// Whether a machine holds the newest backup for another node, as between a take-over and its first own backup.
-    pub(super) fn holds_newest(&self, at: usize) -> bool {
-        let newest = self.backups.iter().max_by_key(|(files, _)| files.line);
-        newest
-            .is_some_and(|(_, of)| *of != self.machines[at].node && self.repositories[of].holder == Some(at))
+    /// Whether a machine holds a backup that lacks nothing of the newest one.
+    pub(super) fn holds_latest_data(&self, at: usize) -> bool {
+        let mut held = self.backups.iter().filter(|(_, of)| self.repositories[of].holder == Some(at));
+        held.any(|(files, _)| self.newest().is_some_and(|newest| files.content >= newest.content))
     }
 
     pub(super) fn content(&self, snapshot: &str) -> u64 {
@@ -405,13 +404,14 @@ impl Home {
                 catalog.ready.insert(node.as_str().into());
             }
         }
-        for (node, repository) in self.repositories.iter().filter(|(node, _)| self.reaches(node)) {
-            if let Some(at) = repository.holder {
+        for (node, repository) in &self.repositories {
+            let Some(at) = repository.holder else { continue };
+            let holder = NodeName::from(self.machines[at].node.as_str());
+            catalog.holder_of.insert(node.as_str().into(), holder.clone());
+            if self.reaches(node) {
                 let mut note = repository.stored().unwrap_or_default();
                 note.volumes.retain(|_, entry| entry.presence.is_copied());
-                catalog
-                    .on_holders
-                    .insert(node.as_str().into(), (self.machines[at].node.as_str().into(), note));
+                catalog.on_holders.insert(node.as_str().into(), (holder, note));
             }
         }
         let mut unread = None;

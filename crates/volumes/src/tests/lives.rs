@@ -5,7 +5,6 @@
 
 use proptest::prelude::Rng;
 use proptest::test_runner::{RngAlgorithm, TestRng};
-use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
 
 use super::home::{DATA, Home, Target};
@@ -15,7 +14,7 @@ use crate::moves::{self, Move};
 use crate::restore::{self, Restore};
 use crate::snapshots::Listed;
 use crate::take_over;
-use crate::{Repositories, help_for_waiting, listing, restored};
+use crate::{Repositories, help_for_waiting, listing, restored, vanished};
 
 const NAMES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 const EVENTS: usize = 20;
@@ -39,8 +38,10 @@ fn neither_does_a_life_whose_backups_are_on_its_nodes() {
 
 #[test]
 fn the_lives_that_have_found_faults_hold() {
-    let seeds =
-        [245, 1308, 2126, 2901, 3201, 4237, 4559, 4676, 5648, 6311, 6462, 6727, 7120, 7618, 8332, 9262, 9993];
+    let seeds = [
+        158, 245, 345, 600, 683, 1308, 2126, 2901, 3201, 3292, 3348, 6678, 4237, 4559, 4676, 5648, 6311,
+        6462, 6727, 7120, 7618, 7838, 8332, 9262, 9993,
+    ];
     let failed =
         seeds.into_iter().filter(|seed| std::panic::catch_unwind(|| live(*seed, Target::Nodes)).is_err());
     assert_eq!(Vec::from_iter(failed), [0; 0]);
@@ -198,7 +199,7 @@ impl Life {
         let files = self.home.member(first.rsplit(' ').next()?).and_then(|at| self.home.machines[at].files);
         let is_old =
             files.zip(self.home.newest()).is_some_and(|(files, newest)| files.content < newest.content);
-        commands(help).nth(usize::from(help.contains("keeps the files") && is_old))
+        commands(help).nth(usize::from(help.contains("keeps the files") && is_old)).map(str::to_owned)
     }
 
     fn plan(&self, command: &str) -> Plan {
@@ -223,7 +224,7 @@ impl Life {
                     let route = route?;
                     let id = catalog.entry(&route.of, DATA).unwrap().backup.clone().unwrap().id;
                     if !self.home.has_snapshot(&id) {
-                        return Err(Finding::error("it has no such backup"));
+                        return Err(vanished::refusal(&catalog, &route));
                     }
                     let (time, image, repository, top, contents, generation) = Default::default();
                     Ok((route, Listed { id, time, image, repository, top, contents, generation }))
@@ -236,6 +237,12 @@ impl Life {
 
     /// Runs a command, which may be killed. Returns the help of a refusal.
     fn run(&mut self, command: &str, may_be_killed: bool) -> Option<String> {
+        if let Some(node) = command.strip_prefix("rm ") {
+            self.home.remove(self.home.member(node).unwrap());
+            self.home.assign_holders();
+            self.note(format!("{node} is given up"));
+            return None;
+        }
         let plan = self.plan(command);
         let all = plan.steps().count();
         let done = if may_be_killed && self.below(4) == 0 { self.below(all + 1) } else { all };
@@ -291,6 +298,11 @@ impl Life {
         let Some(first) = self.chosen(help) else { return };
         let is_harmless = match Vec::from_iter(first.split(' '))[..] {
             ["use", _, _, "--empty"] => copies.is_empty() && newest.is_none(),
+            ["rm", node] => {
+                let at = self.home.member(node).unwrap();
+                let is_sure = help.contains("keeps the newest") || help.contains("takes the newest");
+                !self.home.machines[at].is_on && (!is_sure || self.home.holds_latest_data(at))
+            }
             ["use", _, "NODE"] => real.is_none(),
             ["use", _, node] => {
                 let Some((_, files)) = copies.iter().find(|(own, _)| *own == node) else {
@@ -307,16 +319,6 @@ impl Life {
 
     /// The machines that are off stay off.
     fn recover(&mut self) {
-        // A lost disk and a holder that is off are two faults. So are a take-over and the loss of the node that has done it.
-        let off = self.any(|_, it| it.is_member && !it.is_on);
-        if self.home.target == Target::Nodes
-            && let Some(at) = off.filter(|at| {
-                self.home.labels.get(&self.home.machines[*at].node) != Some(&Place::Here)
-                    || self.home.holds_newest(*at)
-            })
-        {
-            self.home.machines[at].is_on = true;
-        }
         let mut refusal = None;
         for _ in 0..5 {
             if self.home.running().is_some() {
@@ -335,8 +337,7 @@ impl Life {
     }
 }
 
-/// The commands about volumes in a help, without their first two words.
-fn commands(help: &str) -> impl Iterator<Item = String> + use<> {
-    Vec::from_iter(help.split('`').filter_map(|code| Some(code.strip_prefix("skep volume ")?.to_owned())))
-        .into_iter()
+/// The commands about volumes and nodes in a help, without their first two words.
+fn commands(help: &str) -> impl Iterator<Item = &str> {
+    help.split('`').filter_map(|code| code.strip_prefix("skep volume ").or(code.strip_prefix("skep node ")))
 }

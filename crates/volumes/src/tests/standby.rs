@@ -1,8 +1,10 @@
+use skep_agent::backup::State;
 use skep_agent::backup::standby::{Pace, Readiness};
+use skep_agent::host::Fault;
 
 use super::*;
 use crate::standby::Standby;
-use crate::take_over;
+use crate::{Repositories, help_for_waiting, take_over};
 
 /// The volume is on n2, whose holder is n3. All nodes have the image.
 fn ready() -> Catalog {
@@ -78,4 +80,43 @@ fn a_killed_take_over_goes_on_where_it_has_begun() {
     assert_eq!(receiver(ready().stopped().off("n2")), "n3");
     assert_eq!(receiver(database().pinned().stopped().off("n2").label("n3", "restoring")), "n3");
     assert_eq!(receiver(database().pinned().stopped().off("n2")), "n1");
+}
+
+/// n3 has taken over from n2, whose backups it holds, and has made no backup of its own. Both are off.
+fn lost_with_the_only_copy() -> Catalog {
+    let mut catalog = swarm().service("db", &["data"]).pinned().label("n3", "here").off("n2").off("n3");
+    catalog.states.remove(&"n2".into());
+    catalog.holder_of =
+        [("n1", "n2"), ("n2", "n3"), ("n3", "n1")].map(|(of, on)| (of.into(), on.into())).into();
+    catalog.on_holders.insert("n3".into(), ("n1".into(), State::default()));
+    catalog
+}
+
+#[test]
+fn a_lost_node_that_may_have_the_only_copy_is_named() {
+    let help = |repositories| {
+        let catalog = Catalog { repositories, ..lost_with_the_only_copy() };
+        help_for_waiting(&catalog.swarm.services[0], &catalog).unwrap().1
+    };
+    assert_eq!(
+        help(Repositories::NotAsked),
+        "switch n3 on; if it is lost, `skep volume restore data --on n1` starts it from its newest backup, unless n3 keeps that backup"
+    );
+    assert_eq!(
+        help(Repositories::Failed(Fault::new("n2", "no answer"))),
+        "switch n3 on; if it is lost, it may take the newest backup of data with it; \
+         run `skep node rm n3` or `skep node replace n3 HOST`, and `skep status` then names what is left"
+    );
+}
+
+#[test]
+fn a_backup_from_an_earlier_stay_does_not_hide_an_unread_one() {
+    let mut catalog = lost_with_the_only_copy().backup("n3", "data", Presence::Here);
+    catalog.repositories = Repositories::Failed(Fault::new("n2", "no answer"));
+    let route = |catalog: &Catalog| take_over::routes(catalog, &"n3".into(), None).remove(0);
+    assert_eq!(route(&catalog).unwrap().of.0, "n3");
+    catalog.states.get_mut(&"n3".into()).unwrap().begin("data", NOW, "n3");
+    assert!(
+        route(&catalog).unwrap_err().help().starts_with("switch n3 on, which may keep the newest backup")
+    );
 }
