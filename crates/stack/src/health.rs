@@ -119,7 +119,7 @@ impl Assessment {
         all
     }
 
-    /// Whether the swarm has given up a task that a drain or a reboot has ended. A forced update starts it.
+    /// Whether the swarm has given up a task that something else than its program has ended. A forced update starts it.
     pub fn is_abandoned(&self) -> bool {
         matches!(self.cause, Cause::Abandoned(_))
     }
@@ -157,11 +157,15 @@ impl Assessment {
             // The swarm starts the failed task again, but does not go on with the update.
             return format!("{cure}; then {}", self.health.general_help());
         }
+        if self.is_abandoned() {
+            return format!("{cure}; then {}", NextCommand::Restart(self.health.service.clone()));
+        }
         format!("{cure}; {TRIES_AGAIN}")
     }
 
     fn next_command(&self) -> Option<NextCommand> {
         match &self.cause {
+            Cause::Abandoned(_) if self.cause.missing_path().is_some() => None,
             Cause::Forgotten | Cause::Abandoned(_) => Some(NextCommand::Restart(self.health.service.clone())),
             Cause::Unplaced { why: Some(NoPlace::ShutDown), .. } => Some(NextCommand::Start),
             Cause::Unplaced { why: Some(NoPlace::Idle(node)), .. } => {
@@ -255,7 +259,9 @@ impl Replicas<'_> {
             Some((Replica::GivenUp, task))
                 if !self.service.spec().is_job() && self.was_stopped_from_outside(task) =>
             {
-                let has_words = matches!(task.state(), TaskState::Complete | TaskState::Failed);
+                let has_words =
+                    matches!(task.state(), TaskState::Complete | TaskState::Failed | TaskState::Rejected)
+                        && !task.is_evicted();
                 Cause::Abandoned(has_words.then(|| TaskFailure::of(task)))
             }
             Some((Replica::GivenUp | Replica::Crashes, task)) => Cause::Fails(TaskFailure::of(task)),

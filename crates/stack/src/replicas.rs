@@ -236,11 +236,11 @@ impl<'a> Replicas<'a> {
     }
 
     /// Whether a task has ended through a drain, a reboot or the loss of its node, and not through its own program.
+    /// The program of a rejected task has never run.
     pub(super) fn was_stopped_from_outside(&self, task: &Task) -> bool {
         match task.state() {
             TaskState::Complete => was_cut_short(task, self.service, self.swarm),
             TaskState::Failed => task.has_ended_with_engine() || task.was_killed(),
-            TaskState::Rejected => task.is_evicted(),
             _ => true,
         }
     }

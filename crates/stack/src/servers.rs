@@ -107,6 +107,12 @@ mod tests {
     }
 
     #[test]
+    fn a_task_that_its_node_has_rejected_is_not_a_failure_of_its_program() {
+        let never = &json!({"Condition": "none"});
+        assert!(is_abandoned(never, &[&task("app", never, "rejected", "00:00:01")]));
+    }
+
+    #[test]
     fn only_a_program_that_has_done_its_work_may_wait_for_a_long_delay() {
         let daily = &json!({"Delay": 86_400_000_000_000_u64});
         let ended = &task("app", daily, "complete", "13:00:00");

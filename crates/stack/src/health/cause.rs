@@ -122,6 +122,7 @@ impl Cause {
         match self {
             Self::Restarts(failure)
             | Self::Fails(failure)
+            | Self::Abandoned(Some(failure))
             | Self::UpdateStopped { failure: Some(failure), .. } => failure.missing,
             _ => None,
         }
