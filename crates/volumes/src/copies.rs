@@ -75,11 +75,15 @@ pub fn warning(
     let mut likely = Vec::from_iter(nodes.iter().filter(counts));
     likely.sort_by_key(|node| (!used.contains(node), Reverse(measure(node).map(|own| own.changed))));
     let word = typed_word(volume);
+    let others = if copies.len() > 2 { "the other ones" } else { "the other one" };
     let help = match real.as_ref().filter(|real| used.iter().all(|node| node == *real)) {
-        Some(real) => {
-            format!("`skep volume use {word} {real}` takes the other one out of use, and keeps its files")
+        Some(real) if labelled.iter().all(|member| member.is_down()) => {
+            format!("leave them as they are while {real} is down; `skep status` names the way")
         }
-        None => format!("{}; the files of the other one are kept", how_to_choose(volume, likely)),
+        Some(real) => {
+            format!("`skep volume use {word} {real}` takes {others} out of use, and keeps the files")
+        }
+        None => format!("{}; the files of {others} are kept", how_to_choose(volume, likely)),
     };
     // Several labels are a move, or nodes with data of their own.
     (copies.len() > 1 && labelled.len() < 2).then(|| {

@@ -22,7 +22,7 @@ pub(super) struct MissingHolder<'c> {
 enum Evidence {
     /// It has the newest backup.
     Certain,
-    /// All other repositories were read, but one of its own may have a newer backup.
+    /// A restore refuses, because a repository of that holder may have the newest backup.
     Unread,
     /// The status reads no repository, so a restore may still find the newest backup elsewhere.
     Guessed,
@@ -30,23 +30,35 @@ enum Evidence {
 
 impl Catalog {
     pub(super) fn missing_holder(&self, volume: &str) -> Option<MissingHolder<'_>> {
+        let home = self.home(volume);
+        let unread = self.holders_of_unread(volume);
+        // Whatever else is known may be from before the data came to their present node.
+        if let Some((_, node)) = unread.iter().find(|(of, _)| home.as_ref() == Some(*of)) {
+            return Some(MissingHolder { node, evidence: Evidence::Unread });
+        }
         let was_asked = self.repositories != Repositories::NotAsked;
+        let doubt = if was_asked { Evidence::Unread } else { Evidence::Guessed };
         if let Some((of, backup)) = self.newest_known(volume) {
             let is_last = self.is_end_of_history(volume, of, backup);
             if let Some(node) = self.holder_if_down(&repository(of, backup).into()) {
-                let evidence = if is_last || was_asked { Evidence::Certain } else { Evidence::Guessed };
+                let has_no_rival = was_asked && unread.iter().all(|(_, holder)| *holder == node);
+                let evidence = if is_last || has_no_rival { Evidence::Certain } else { doubt };
                 return Some(MissingHolder { node, evidence });
             }
             if is_last {
                 return None;
             }
         }
+        unread.first().map(|(_, node)| MissingHolder { node, evidence: doubt })
+    }
+
+    /// The repositories of which nothing is known, each with its holder that is down.
+    fn holders_of_unread(&self, volume: &str) -> Vec<(&NodeName, &NodeName)> {
         if !self.may_have_other_backups(volume) {
-            return None;
+            return Vec::new();
         }
-        let mut unread = self.holder_of.keys().filter(|of| !self.states.contains_key(of));
-        let node = unread.find_map(|of| self.holder_if_down(of))?;
-        Some(MissingHolder { node, evidence: if was_asked { Evidence::Unread } else { Evidence::Guessed } })
+        let unread = self.holder_of.keys().filter(|of| !self.states.contains_key(of));
+        unread.filter_map(|of| Some((of, self.holder_if_down(of)?))).collect()
     }
 
     /// The same, unless it is only a guess.
@@ -88,7 +100,7 @@ impl MissingHolder<'_> {
     /// The help for a user who has not been asked about this node yet.
     pub(super) fn help(&self, volume: &str) -> String {
         let node = self.node;
-        format!("switch {node} on, which {}; if it is lost, {}", self.keeps(volume), give_up(node))
+        format!("switch {node} on, which {}; if {node} is lost, {}", self.keeps(volume), give_up(node))
     }
 
     /// The help after "if it is lost", if this node also has the data.

@@ -4,6 +4,7 @@ use skep_agent::backup::Installed;
 use skep_agent::backup::folders::interval_for;
 use skep_agent::backup::peers::{NODES, Peer};
 use skep_agent::backup::standby::Pace;
+use skep_agent::backup::volume::SHARE;
 use skep_base::words::{list, rough_time};
 use skep_inventory::model::NodeName;
 
@@ -14,9 +15,13 @@ const LATE: u64 = 3;
 
 /// Reports the volumes of a node whose holder is down, or has lost their repository.
 pub fn without_copy(view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> {
-    let has = view.hosts.get(node)?.facts.backup.as_ref()?;
+    let host = view.hosts.get(node)?;
+    let has = host.facts.backup.as_ref()?;
     let holder = &NodeName(Peer::holder_of(&has.peers, &node.0)?.name.clone());
-    let copied = has.state.volumes.iter().filter(|(_, entry)| entry.presence.is_copied());
+    // The state only learns with the next backup that a volume has gone.
+    let listed = host.engine().and(host.facts.usage.as_ref()).map(|usage| &usage.volumes);
+    let exists = |name: &String| name.starts_with(SHARE) || listed.is_none_or(|all| all.contains(name));
+    let copied = has.state.volumes.iter().filter(|(name, entry)| entry.presence.is_copied() && exists(name));
     let volumes = Some(Vec::from_iter(copied.map(|(name, _)| name))).filter(|all| !all.is_empty())?;
     let has_other_target = has.states().any(|state| !state.repository.starts_with(NODES));
     let lack = format!(

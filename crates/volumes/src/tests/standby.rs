@@ -120,3 +120,16 @@ fn a_backup_from_an_earlier_stay_does_not_hide_an_unread_one() {
         route(&catalog).unwrap_err().help().starts_with("switch n3 on, which may keep the newest backup")
     );
 }
+
+#[test]
+fn the_holder_of_a_lost_node_comes_before_that_of_an_older_backup() {
+    let mut catalog = lost_with_the_only_copy().backup("n1", "data", Presence::Gone);
+    catalog.holder_of = [("n1", "n3"), ("n3", "n2")].map(|(of, on)| (of.into(), on.into())).into();
+    catalog.on_holders.clear();
+    catalog.states.remove(&"n3".into());
+    for repositories in [Repositories::NotAsked, Repositories::Failed(Fault::new("n3", "no answer"))] {
+        let catalog = Catalog { repositories, ..catalog.clone() };
+        let (_, help) = help_for_waiting(&catalog.swarm.services[0], &catalog).unwrap();
+        assert!(help.starts_with("switch n3 on; if it is lost, switch n2 on, which may keep"), "{help}");
+    }
+}
