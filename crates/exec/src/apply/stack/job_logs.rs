@@ -5,7 +5,6 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use skep_agent::mask::is_secret_name;
 use skep_base::words::shortened;
 use skep_docker::{Config, Member, Service, Task};
 use skep_engine::Error;
@@ -14,7 +13,7 @@ use skep_stack::tasks::task_name;
 
 use super::Manager;
 use super::jobs::unless_overtaken;
-use super::logs::{LAST, Line, masked_line};
+use super::logs::{LAST, Line, masked_line, secret_values};
 
 const VERSION: u32 = 1;
 const RUNS: usize = 5;
@@ -81,8 +80,7 @@ impl Manager {
     }
 
     async fn lines_of(&self, job: &Job<'_>, task: &Task, room: usize) -> Vec<StoredLine> {
-        let variables = task.template().variables().filter(|(name, _)| is_secret_name(name));
-        let secrets: Vec<_> = variables.map(|(_, value)| value).collect();
+        let secrets = Vec::from_iter(secret_values(task.template()));
         let stored = |line: Line| {
             Some(StoredLine {
                 at: line.time?,

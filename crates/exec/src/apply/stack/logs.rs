@@ -6,6 +6,8 @@ use std::time::Duration;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use jiff::Timestamp;
+use skep_agent::mask::is_secret_name;
+use skep_docker::Template;
 use skep_engine::{Api, Error, take_frame};
 use tokio::time::timeout;
 
@@ -97,6 +99,11 @@ fn take(buffer: &mut Vec<u8>, at_end: bool) -> Option<Line> {
     let labels = details.split(',').filter_map(|pair| pair.split_once('='));
     let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     Some(Line { labels, text: text.to_owned(), is_error, time })
+}
+
+/// The values of a service's variables that look secret by their names.
+pub(super) fn secret_values(template: Template<'_>) -> impl Iterator<Item = &str> {
+    template.variables().filter(|(name, _)| is_secret_name(name)).map(|(_, value)| value)
 }
 
 /// Colours go first: loggers put them between a name and its value, which would hide a secret from the mask.

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use secrecy::{ExposeSecret, SecretString};
-use skep_agent::mask::is_secret_name;
 use skep_agent::resource::Progress;
 use skep_docker::{Service, SwarmSnapshot};
 use skep_event::{Event, Sink};
@@ -15,6 +14,7 @@ use skep_stack::tasks::hint;
 use tokio::time::sleep;
 
 use super::Manager;
+use super::logs::secret_values;
 use crate::apply::{Stop, millis};
 
 /// How a command waits for services.
@@ -131,14 +131,9 @@ impl<'a> Watch<'a> {
             State::Done(how) => self.done(service.name(), how, one.begun.elapsed()),
             State::Failed { cause, task: None } => self.fail(service.name(), cause),
             State::Failed { cause, task: Some(task) } => {
-                let variables =
-                    service.spec().template().variables().filter(|(name, _)| is_secret_name(name));
-                let secrets = self
-                    .secrets
-                    .iter()
-                    .map(|secret| secret.expose_secret())
-                    .chain(variables.map(|(_, value)| value));
-                let lines = self.manager.last_lines(&task, &secrets.collect::<Vec<_>>()).await;
+                let sent = self.secrets.iter().map(|secret| secret.expose_secret());
+                let secrets = Vec::from_iter(sent.chain(secret_values(service.spec().template())));
+                let lines = self.manager.last_lines(&task, &secrets).await;
                 self.fail_with_log(service.name(), cause, lines)
             }
             State::Resumable => self.resume(service).await,
