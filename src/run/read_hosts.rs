@@ -1,7 +1,7 @@
 //! Reads the state of the hosts. If the run may change them, it takes their run locks first.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -95,8 +95,15 @@ impl<'a> Run<'a> {
         lock: bool,
         look: &mut Readings,
     ) -> Result<Vec<(NodeName, LockOwner)>, Failure> {
-        let survey = |node, session| self.see(node, session, lock);
-        let surveys = fleet::connect_all(nodes, options, Arc::clone(&self.sink), survey).await;
+        let down = Mutex::new(BTreeSet::new());
+        let down = || down.lock().unwrap_or_else(PoisonError::into_inner);
+        let survey = |node, session| async move {
+            let (name, seen, at) = self.see(node, session, lock).await;
+            down().extend(seen.iter().flat_map(|(_, host)| host.members_that_are_down()));
+            (name, seen, at)
+        };
+        let is_down = |name: &NodeName| down().contains(name);
+        let surveys = fleet::connect_members(nodes, options, Arc::clone(&self.sink), is_down, survey).await;
         let mut busy = Vec::new();
         for (name, seen, at) in surveys.map_err(Failure::usage)? {
             if let Err(why) = &seen {
@@ -122,8 +129,7 @@ impl<'a> Run<'a> {
 
     /// Tries the node that the user calls lost. Returns why it does not answer, or None if its SSH server does.
     pub(crate) async fn confirm_loss(&self, lost: &NodeName) -> Result<Option<Fault>, Failure> {
-        const SILENCE: Duration = Duration::from_secs(2);
-        let limit = self.common.connect_timeout.unwrap_or(SILENCE);
+        let limit = self.common.connect_timeout.unwrap_or(fleet::SILENCE);
         if let Some(node) = self.inventory.node(lost)
             && fleet::is_silent(node, limit).await
         {

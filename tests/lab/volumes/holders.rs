@@ -70,7 +70,8 @@ pub(super) fn members() {
 
     switch_off(bench, "n4");
     skep(bench, "status").prints("web_db on n2 has no copy: n4 keeps its backups, and is down");
-    skep(bench, "plan").never("backup");
+    skep(bench, "plan").never("backup").says("within 2 s");
+    skep(bench, "volume move web_db n1").exits(6).prints("n4 keeps the backups of n2, and is down");
     write_page(bench, "n2", "second");
     flash_again(bench, "n4");
     bench.on("n4", "rm -r /var/backups/skep /etc/ssh/skep-backup.keys");
@@ -126,12 +127,12 @@ pub(super) fn only_copy() {
 
     skep(bench, "status").prints("unless n4 keeps that backup").never("--lost");
     let refusal =
-        "switch n4 on, which may keep the newest backup of web_db; if it is lost, run `skep node rm n4`";
+        "switch n4 on, which may keep the newest backup of web_db; if n4 is lost, run `skep node rm n4`";
     skep(bench, "volume restore web_db --on n1").exits(6).prints(refusal);
     skep(bench, "node rm n4").exits(0).prints("web_db (n4 may keep the newest backup of web_db too)");
     switch_on(bench, "n2");
     skep(bench, "up");
-    skep(bench, "volume ls").prints("`skep volume use web_db n2`");
+    skep(bench, "volume ls").says("`skep volume use web_db n2`");
     skep(bench, "volume use web_db n2").exits(0);
     shows(bench, "n2", "web_db", "first");
     skep(bench, "status").exits(0);

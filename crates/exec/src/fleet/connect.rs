@@ -2,9 +2,9 @@
 
 mod here;
 mod missed;
+pub(super) mod silence;
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -99,12 +99,23 @@ pub async fn connect_all<'n, T, W: Future<Output = T>>(
     sink: Sink,
     work: impl Fn(&'n Node, Result<HostSession, Missed>) -> W,
 ) -> Result<Vec<T>, std::io::Error> {
+    connect_members(nodes, options, sink, |_| false, work).await
+}
+
+/// Same as [`connect_all`], but soon gives up a silent host that the swarm has as down. `work` may find out which those are.
+pub async fn connect_members<'n, T, W: Future<Output = T>>(
+    nodes: &'n [Node],
+    options: &Options,
+    sink: Sink,
+    is_down: impl Fn(&NodeName) -> bool,
+    work: impl Fn(&'n Node, Result<HostSession, Missed>) -> W,
+) -> Result<Vec<T>, std::io::Error> {
     let agents = Arc::new(Agents::find(options.agent_dir.as_deref())?);
     let ssh = ssh_options(options, &sink);
     let config = SshConfig::of_user();
     let secrets = Secrets::resolve(nodes, &options.first_logins).await;
     let keyring = Arc::new(Keyring::new(options.ask_secret.clone()));
-    let (secrets, ssh, config, work) = (&secrets, &ssh, &config, &work);
+    let (secrets, ssh, config, work, is_down) = (&secrets, &ssh, &config, &work, &is_down);
     let opened = stream::iter(nodes.iter().enumerate()).map(|(place, node)| {
         let (agents, keyring, sink) = (Arc::clone(&agents), Arc::clone(&keyring), &sink);
         async move {
@@ -119,7 +130,12 @@ pub async fn connect_all<'n, T, W: Future<Output = T>>(
                     login: target.password.clone(),
                     ..Passwords::of(&node.name.0, &target.user, keyring)
                 };
-                connector.open(target, passwords, agents).await
+                let silence =
+                    silence::of_node_that_is_down(node, target.clone(), ssh, || is_down(&node.name));
+                tokio::select! {
+                    session = connector.open(target, passwords, agents) => session,
+                    error = silence => Err(Missed::of(node, &error)),
+                }
             };
             (place, work(node, session.await).await)
         }
@@ -140,16 +156,6 @@ pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<skep_
     skep_ssh::connect(&target, &ssh_options(options, sink))
         .await
         .map_err(|error| Missed::of(node, &error).no_session.into())
-}
-
-/// Whether nothing at the address of a node reacts in this time. Even a busy kernel does so at once. False if the way to the
-/// node may be longer: through a name, another host or a search.
-pub async fn is_silent(node: &Node, limit: Duration) -> bool {
-    let Ok(target) = SshConfig::of_user().target(given(node)).await else { return false };
-    let (Route::Direct, None, Ok(address)) = (&target.route, &node.mac, target.host.parse::<IpAddr>()) else {
-        return false;
-    };
-    tokio::time::timeout(limit, tokio::net::TcpStream::connect((address, target.port))).await.is_err()
 }
 
 fn ssh_options(options: &Options, sink: &Sink) -> skep_ssh::Options {

@@ -6,6 +6,9 @@ use skep_agent::facts::engine::Running;
 use skep_agent::facts::{Engine, Facts};
 use skep_agent::host::Fault;
 use skep_agent::resource::{Key, Observed, boot, exports, file, own_unit, packages, unit};
+use skep_inventory::model::NodeName;
+
+use super::{is_labelled, labelled_name};
 
 /// The state of one node.
 #[derive(Debug, Clone)]
@@ -70,5 +73,15 @@ impl Host {
     /// What its engine answers.
     pub fn engine(&self) -> Option<&Running> {
         if let Engine::Running(running) = &self.facts.engine { Some(running) } else { None }
+    }
+
+    /// The nodes of which its swarm has only records that are down. Empty unless it is a manager with a leader.
+    pub fn members_that_are_down(&self) -> Vec<NodeName> {
+        let cluster = self.engine().and_then(|engine| engine.swarm.cluster.as_ref());
+        let records = cluster.and_then(|cluster| cluster.nodes.as_deref().ok()).unwrap_or_default();
+        let is_down = |name: &NodeName| {
+            records.iter().filter(|record| is_labelled(record, name)).all(|record| record.state == "down")
+        };
+        records.iter().filter_map(labelled_name).cloned().map(NodeName).filter(is_down).collect()
     }
 }
