@@ -31,6 +31,7 @@ mod engine_steps;
 mod restart_engine;
 mod script;
 pub mod serve;
+mod sightings;
 pub mod stack;
 mod state_files;
 mod stop;

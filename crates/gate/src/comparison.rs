@@ -120,6 +120,8 @@ pub struct Comparison<'a> {
     cured: BTreeSet<&'a str>,
     /// The IDs of the new tasks, and since when they are the same.
     steady: (BTreeSet<String>, Duration),
+    /// How long tasks were known to run when this comparison began, by their IDs.
+    watched: BTreeMap<String, Duration>,
 }
 
 enum Standing {
@@ -139,7 +141,14 @@ impl<'a> Comparison<'a> {
             troubled: BTreeMap::new(),
             cured: BTreeSet::new(),
             steady: Default::default(),
+            watched: BTreeMap::new(),
         }
+    }
+
+    /// The same for a run that has seen these tasks running, each this long ago.
+    #[must_use]
+    pub fn having_watched(self, watched: BTreeMap<String, Duration>) -> Self {
+        Self { watched, ..self }
     }
 
     /// Judges a snapshot. `now` is the time since the comparison began.
@@ -172,11 +181,13 @@ impl<'a> Comparison<'a> {
             self.steady = (new_tasks, now);
         }
         let (tasks, since) = &self.steady;
-        // A node that is slow to start a task is also slow to report that it has crashed.
-        let new = swarm.tasks.iter().filter(|task| tasks.contains(task.id()));
-        let start =
-            new.filter_map(|task| Duration::try_from(task.since().duration_since(task.created())).ok()).max();
-        tasks.is_empty() || now >= *since + start.unwrap_or_default().clamp(STEADY, STEADY_IF_SLOW)
+        let has_run_long_enough = |task: &Task| {
+            // A node that is slow to start a task is also slow to report that it has crashed.
+            let start = Duration::try_from(task.since().duration_since(task.created())).unwrap_or_default();
+            let has_run = self.watched.get(task.id()).map_or(now - *since, |before| *before + now);
+            has_run >= start.clamp(STEADY, STEADY_IF_SLOW)
+        };
+        swarm.tasks.iter().filter(|task| tasks.contains(task.id())).all(has_run_long_enough)
     }
 
     fn standing(

@@ -15,6 +15,7 @@ use skep_plan::plan::{Action, Step};
 use skep_stack::compose::Note;
 
 use super::overlay::{AFTER_A_JOIN, AFTER_A_RESTART};
+use super::sightings::Sightings;
 use super::stack::compare::{Comparer, unknown};
 use super::{Executor, any_failed, locked};
 
@@ -31,6 +32,7 @@ pub(super) struct Baseline {
     untried: Mutex<BTreeSet<NodeName>>,
     /// The paths on which no packets passed before the plan.
     blocked_before: Mutex<BTreeSet<Path>>,
+    pub(super) sightings: Sightings,
 }
 
 impl Baseline {
@@ -159,7 +161,12 @@ impl Executor<'_> {
         let restarted = locked(&self.baseline.restarted).clone();
         let on_wait =
             |open: &[String]| self.reporter(node)(Progress::text(format!("waiting for {}", list(open))));
-        let comparer = Comparer { sink: self.sink, stop: self.stop, on_wait: &on_wait };
+        let comparer = Comparer {
+            sink: self.sink,
+            stop: self.stop,
+            sightings: &self.baseline.sightings,
+            on_wait: &on_wait,
+        };
         let find_manager = async || self.stack_manager(node, true).await.ok();
         comparer.run(Comparison::new(promises, moment, &restarted), find_manager).await
     }

@@ -66,6 +66,23 @@ fn a_successor_counts_after_one_second_and_an_old_task_at_once() {
 }
 
 #[test]
+fn a_successor_that_an_earlier_comparison_has_watched_is_not_watched_again() {
+    let expected =
+        Expectations { fates: [("web".to_owned(), Fate::Replaced)].into(), ..Expectations::default() };
+    let promises = expected.promises(&swarm(&json!({}), &[task(1, "n2", "running running")]));
+    let mut slow = task(2, "n3", "running running");
+    slow["Status"]["Timestamp"] = "2026-01-01T00:00:59Z".into();
+    let after = swarm(&json!({}), &[task(1, "n2", "shutdown shutdown"), slow]);
+    let no_nodes = BTreeSet::new();
+    for (watched_task, seconds, is_over) in [("2", 6, true), ("2", 5, false), ("1", 6, false)] {
+        let watched = [(watched_task.to_owned(), Duration::from_secs(seconds))].into();
+        let mut comparison =
+            Comparison::new(&promises, Moment::AllAreBack, &no_nodes).having_watched(watched);
+        assert_eq!(comparison.judge(&after, Duration::ZERO) == Next::Over(Vec::new()), is_over);
+    }
+}
+
+#[test]
 fn a_successor_that_was_slow_to_start_must_run_as_long() {
     for (running_since, story) in [("05", "3: kept"), ("59", "6: kept")] {
         let mut slow = task(2, "n3", "running running");

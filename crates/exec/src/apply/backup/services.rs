@@ -90,6 +90,7 @@ impl Executor<'_> {
         };
         loop {
             let observed = manager.task_snapshot().await?;
+            self.baseline.sightings.note(&observed);
             match (watch.look(&observed, begun.elapsed()), observed.service(service)) {
                 (Start::Runs, _) | (_, None) => return Ok(()),
                 (Start::Fails(cause), _) => return Err(fault(&cause).into()),

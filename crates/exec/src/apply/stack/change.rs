@@ -144,7 +144,7 @@ impl StackExecutor<'_> {
         let Waiting { sink, stop, .. } = self.waiting;
         let no_nodes = BTreeSet::new();
         let comparison = Comparison::new(promises, Moment::AllAreBack, &no_nodes);
-        let comparer = Comparer { sink, stop, on_wait: &|_| () };
+        let comparer = Comparer { sink, stop, sightings: &Default::default(), on_wait: &|_| () };
         let differences = Box::pin(comparer.run(comparison, async || Some(self.manager.clone()))).await;
         for Difference { finding, .. } in &differences {
             let (service, statement) = match &finding.service {

@@ -12,11 +12,13 @@ use tokio::time::sleep;
 
 use super::Manager;
 use crate::apply::Stop;
+use crate::apply::sightings::Sightings;
 
 /// What a comparison needs from its run.
 pub(in crate::apply) struct Comparer<'a> {
     pub(in crate::apply) sink: &'a Sink,
     pub(in crate::apply) stop: &'a Stop,
+    pub(in crate::apply) sightings: &'a Sightings,
     /// Shows the services that it waits for.
     pub(in crate::apply) on_wait: &'a dyn Fn(&[String]),
 }
@@ -25,10 +27,11 @@ impl Comparer<'_> {
     /// Returns the differences, or none if the user asks to stop. `find_manager` is called again after each failed request.
     pub(in crate::apply) async fn run(
         &self,
-        mut comparison: Comparison<'_>,
+        comparison: Comparison<'_>,
         find_manager: impl AsyncFn() -> Option<Manager>,
     ) -> Vec<Difference> {
         let begun = Instant::now();
+        let mut comparison = comparison.having_watched(self.sightings.ages());
         let mut last_answer = begun;
         let mut manager = find_manager().await;
         let mut shown = Vec::new();
@@ -37,6 +40,7 @@ impl Comparer<'_> {
             match asked.task_snapshot().await {
                 Ok(swarm) => {
                     last_answer = Instant::now();
+                    self.sightings.note(&swarm);
                     match comparison.judge(&swarm, begun.elapsed()) {
                         Next::Over(differences) => return differences,
                         Next::Cure(service, cure) => self.cure(asked, &service, cure).await,
