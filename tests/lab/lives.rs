@@ -19,9 +19,12 @@ mod machines;
 mod others;
 mod pairs;
 mod planted;
+mod project;
 mod rare;
 mod rows;
+mod served;
 mod shapes;
+mod stopwatch;
 
 use std::fs;
 use std::path::PathBuf;

@@ -4,16 +4,18 @@ use std::fs;
 
 use super::support::{Bench, Test};
 
-const SHELF: &str = include_str!("../fixtures/plugin/shelf.py");
+pub(crate) const SHELF: &str = include_str!("../fixtures/plugin/shelf.py");
 
-/// Packs the plugin with Python, and pushes it to a registry on n1.
+/// Copies what the plugin needs of Python into the folder `$root`.
+pub(crate) const COPY_PYTHON: &str = r"cd /
+tar -ch --exclude=__pycache__ --exclude=dist-packages --exclude=ensurepip --exclude=lib2to3 --exclude='config-*' \
+    usr/bin/python3 usr/lib/python3* $(ldd usr/bin/python3 | grep -o '/lib[^ ]*' | sort -u) 2>/dev/null | tar -x -C $root || true";
+
+/// Pushes the plugin in the folder `$root` to a registry on n1.
 const PUSH: &str = r#"set -e
 printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: /srv/registry}}\nhttp: {addr: ":5000"}\n' >/etc/docker/registry/config.yml
 install -d -o docker-registry /srv/registry && systemctl restart docker-registry
-root=/srv/plugin/rootfs
-mkdir -p $root/run/docker/plugins $root/data && cp /root/shelf.py $root && cd /
-tar -ch --exclude=__pycache__ --exclude=dist-packages --exclude=ensurepip --exclude=lib2to3 --exclude='config-*' \
-    usr/bin/python3 usr/lib/python3* $(ldd usr/bin/python3 | grep -o '/lib[^ ]*' | sort -u) 2>/dev/null | tar -x -C $root || true
+mkdir -p $root/run/docker/plugins $root/data && cp /root/shelf.py $root
 cat >/srv/plugin/config.json <<'END'
 {"entrypoint": ["/usr/bin/python3", "/shelf.py", "/run/docker/plugins/shelf.sock", "/data/volumes"],
  "interface": {"types": ["docker.volumedriver/1.0"], "socket": "shelf.sock"},
@@ -57,7 +59,7 @@ fn plugins() {
     for node in ["n1", "n2"] {
         bench.on(node, &format!("cat >/root/shelf.py <<'END'\n{SHELF}END"));
     }
-    bench.on("n1", &format!("name={managed}\n{PUSH}"));
+    bench.on("n1", &format!("name={managed} root=/srv/plugin/rootfs; mkdir -p $root\n{COPY_PYTHON}\n{PUSH}"));
     let deploy = |stack: &str, driver: &str| {
         let file = bench.file("stack.yml");
         let service =

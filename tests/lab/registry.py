@@ -9,7 +9,7 @@
 /srv/NAME.tar       is in the images of this name instead of the shell
 
 With a file of a certificate and its key as its argument, it speaks TLS on port 5443. The version `zstd` has such layers.
-The architecture `amd64=1+riscv64=2` makes an index of these two versions.
+The architecture `amd64=1+riscv64=2` makes an index of these two versions. The version `plugin` makes a plugin of /srv/NAME.tar.
 """
 import base64, gzip, hashlib, http.client, http.server, io, json, os, ssl, subprocess, sys, tarfile
 
@@ -56,10 +56,34 @@ def publish_index(name: str, tag: str, versions: str) -> int:
     return ask("PUT", f"/v2/{name}/manifests/{tag}", json.dumps(index), {"Content-Type": index["mediaType"], **LOGIN}).status
 
 
+def publish_plugin(name: str, tag: str) -> int:
+    with open(f"/srv/{name}.tar", "rb") as file:
+        files = file.read()
+    config = {
+        "description": tag,
+        "entrypoint": ["/usr/bin/python3", "/shelf.py", "/run/docker/plugins/shelf.sock", "/data/volumes"],
+        "env": [{"name": "SHELF_DELAY", "settable": ["value"], "value": "0"}],
+        "interface": {"types": ["docker.volumedriver/1.0"], "socket": "shelf.sock"},
+        "network": {"type": "host"},
+        "propagatedMount": "/data",
+        "rootfs": {"type": "layers", "diff_ids": [digest(files)]},
+    }
+    manifest = {
+        "schemaVersion": 2,
+        "mediaType": KIND + "distribution.manifest.v2+json",
+        "config": upload(name, "plugin.v1+json", json.dumps(config).encode()),
+        "layers": [upload(name, "image.rootfs.diff.tar.gzip", files)],
+    }
+    headers = {"Content-Type": manifest["mediaType"], **LOGIN}
+    return ask("PUT", f"/v2/{name}/manifests/{tag}", json.dumps(manifest), headers).status
+
+
 def publish(name, tag, architecture, version):
     """An image with a shell, and this text in /version. `docker import` and `docker push` cost far more."""
     if "=" in architecture:
         return publish_index(name, tag, architecture)
+    if version == "plugin":
+        return publish_plugin(name, tag)
     top, entry = io.BytesIO(), tarfile.TarInfo("version")
     entry.size = len(version)
     with tarfile.open(fileobj=top, mode="w") as archive:

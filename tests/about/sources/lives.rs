@@ -10,10 +10,10 @@ use crate::taken_out::{PAGE, keys_in_tables, keys_of_schema, path};
 fn each_command_and_key_has_a_kind_of_step_or_a_reason() {
     let all = &commands() | &keys_of_schema();
     let (_, steering) = PAGE.split_once("## What only steers a run").unwrap();
-    let mut decided = &keys_in_tables(steering) | &changed_keys();
+    let mut decided = &keys_in_tables(steering) | &changed_keys(&all);
     for row in rows(include_str!("../../lab/lives/range.txt")) {
         match row[..] {
-            ["reads" | "cannot" | "open", _, _reason] => {}
+            ["reads" | "cannot", _, _reason] => {}
             [kind, _] if include_str!("../../lab/lives/kinds.rs").contains(&format!("kind({kind:?}")) => {}
             _ => panic!("{row:?} has neither a kind of step nor a reason"),
         }
@@ -31,7 +31,7 @@ fn each_command_and_key_has_a_kind_of_step_or_a_reason() {
 
 fn rows(text: &str) -> impl Iterator<Item = Vec<&str>> {
     text.lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+        .filter(|line| !line.is_empty() && !line.starts_with(['#', '[']))
         .map(|line| line.split(" | ").collect())
 }
 
@@ -44,18 +44,31 @@ fn commands() -> BTreeSet<String> {
     runnable.map(|usage| usage.split(['[', '<']).next().unwrap().trim().to_owned()).collect()
 }
 
-fn changed_keys() -> BTreeSet<String> {
+fn changed_keys(known: &BTreeSet<String>) -> BTreeSet<String> {
     let mut keys = BTreeSet::new();
     for row in rows(include_str!("../../lab/lives/keys.txt")) {
         let mut key = String::new();
         for part in row[0].split('.') {
             key = path(&key, part.split('[').next().unwrap());
+            assert!(known.contains(&key), "skep has no `{key}`");
             keys.insert(key.clone());
         }
         for text in &row[1..] {
-            let value: Value = serde_json::from_str(text).unwrap();
-            keys.extend(value.as_object().into_iter().flatten().map(|(name, _)| path(&key, name)));
+            let value = serde_json::from_str(&text.replace("MANAGERS", "[]")).unwrap();
+            add_inner_keys(&value, &key, known, &mut keys);
         }
     }
     keys
+}
+
+/// A name that the schema does not have is the user's own, such as that of a disk.
+fn add_inner_keys(value: &Value, key: &str, known: &BTreeSet<String>, keys: &mut BTreeSet<String>) {
+    for item in value.as_array().into_iter().flatten() {
+        add_inner_keys(item, key, known, keys);
+    }
+    for (name, inner) in value.as_object().into_iter().flatten() {
+        let below = Some(path(key, name)).filter(|below| known.contains(below));
+        add_inner_keys(inner, below.as_deref().unwrap_or(key), known, keys);
+        keys.extend(below);
+    }
 }

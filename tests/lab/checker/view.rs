@@ -137,12 +137,23 @@ impl View {
 
     /// Whether the engines run as many containers of a service as it should have.
     pub(crate) fn runs(&self, service: &Service) -> bool {
-        let tasks = self.swarm.iter().flat_map(|swarm| &swarm.tasks);
-        let global = || tasks.filter(|task| task.service == service.id && task.is_wanted).count();
-        let wanted =
-            service.spec["Mode"]["Replicated"]["Replicas"].as_u64().map_or_else(global, |it| it as usize);
+        let replicas = service.spec["Mode"]["Replicated"]["Replicas"].as_u64();
+        let wanted = replicas.map_or_else(|| self.places(service), |it| it as usize);
         let own = self.containers().filter(|(_, it)| it.service == service.name && self.wants(it));
         own.count() >= wanted
+    }
+
+    /// How many tasks a service without replicas should have. The swarm may have given up the one of a node.
+    fn places(&self, service: &Service) -> usize {
+        let Some(swarm) = &self.swarm else { return 0 };
+        let runs_everywhere = service.spec["Mode"]["Global"].is_object()
+            && service.spec["TaskTemplate"]["Placement"]["Constraints"].is_null();
+        let takes_tasks = |node: &str| {
+            swarm.members.iter().any(|it| it.id == node && it.is_ready && it.spec["Availability"] == "active")
+        };
+        let tasks = swarm.tasks.iter().filter(|task| task.service == service.id);
+        let needed = tasks.filter(|task| task.is_wanted || (runs_everywhere && takes_tasks(&task.node)));
+        BTreeSet::from_iter(needed.map(|task| &task.node)).len()
     }
 
     pub(crate) fn holders(&self, address: &str) -> Vec<&str> {

@@ -15,7 +15,9 @@ const LIMIT: Duration = Duration::from_secs(70);
 impl Home<'_> {
     /// What has not ended within the limit is not waited for again while it lasts. The rules judge it.
     pub(super) fn calm(&mut self) -> View {
-        let deadline = Instant::now() + LIMIT;
+        let began = Instant::now();
+        let deadline = began + LIMIT;
+        let mut awaited = BTreeSet::new();
         loop {
             let view = self.machines.view();
             if let Some(swarm) = &view.swarm {
@@ -32,12 +34,17 @@ impl Home<'_> {
                     let tasks = view.swarm.iter().flat_map(|swarm| &swarm.tasks);
                     tasks.for_each(|task| self.log(&format!("{task:?}")));
                 }
+                if !awaited.is_empty() {
+                    self.log(&format!("waited {:.1?} for {awaited:?}", began.elapsed()));
+                }
                 self.stuck = pending;
+                self.stopwatch.waiting += began.elapsed();
                 return view;
             }
             // The swarm needs many seconds to notice a node, and each question costs the engines time.
             let is_slow = pending.iter().any(|what| what.starts_with("the "));
-            thread::sleep(Duration::from_secs(if is_slow { 3 } else { 1 }));
+            thread::sleep(Duration::from_millis(if is_slow { 1000 } else { 400 }));
+            awaited.extend(pending);
         }
     }
 

@@ -26,6 +26,14 @@ pub(super) fn node(home: &Home, random: &mut Random, fits: impl Fn(&Node) -> boo
     with_data.or_else(|| random.pick(&nodes)).cloned()
 }
 
+/// Half of the time, the option for one node.
+pub(super) fn some_limit(home: &Home, random: &mut Random) -> String {
+    match random.pick(home.nodes()) {
+        Some(node) if random.one_in(2) => format!(" --limit {}", node.name),
+        _ => String::new(),
+    }
+}
+
 pub(super) fn up(home: &mut Home, _: &mut Random) -> Option<()> {
     run(home, "up")
 }
@@ -66,6 +74,9 @@ pub(super) fn remove(home: &mut Home, random: &mut Random) -> Option<()> {
     let node = node(home, random, |node| is_spare && !node.is_needed && !node.is_manager);
     let node =
         node.or_else(|| random.pick(home.nodes().into_iter().filter(|it| it.is_manager && !it.is_needed)))?;
+    if !home.machines.answers(node.board) {
+        home.lose_backups_on(node.board);
+    }
     run(home, &format!("node rm {}", node.name))
 }
 

@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 use super::files::Compose;
 use super::home::Home;
 use super::machines::{BOARDS, Fault, TAGS};
+use super::project;
 use crate::random::Random;
+use crate::support::Run;
 
 fn other(now: &str, [one, other]: [&'static str; 2]) -> &'static str {
     if now == one { other } else { one }
@@ -65,8 +67,8 @@ fn change(home: &mut Home, random: &mut Random) -> Option<()> {
     Some(())
 }
 
-pub(super) fn deploy(home: &mut Home) {
-    home.skep(&format!("stack deploy {} --prune", home.stack()));
+pub(super) fn deploy(home: &mut Home) -> Run {
+    home.skep(&format!("stack deploy {} --prune", home.stack()))
 }
 
 /// The user takes a broken image out of the file again.
@@ -130,8 +132,10 @@ pub(super) fn rename(home: &mut Home, random: &mut Random) -> Option<()> {
             let new = format!("{}x{}", &old[..2], home.edits);
             home.edit(&format!("rename {old} to {new}"), |all| {
                 rename_key(&mut all["nodes"], &old, &new);
-                if all.pointer("/serve/on").is_some_and(|on| *on == *old) {
-                    all["serve"]["on"] = new.clone().into();
+                for key in ["/serve/on".to_owned(), format!("/stacks/{}/compose_on", project::NAME)] {
+                    if let Some(name) = all.pointer_mut(&key).filter(|name| **name == *old) {
+                        *name = new.clone().into();
+                    }
                 }
             });
             home.skep("up");

@@ -65,6 +65,10 @@ pub(super) fn working(home: &Home, random: &mut Random) -> Option<Node> {
 pub(super) fn announce(home: &mut Home, what: &str) {
     home.calm();
     home.let_untied_stray();
+    // A frequent copy may fall into the fault.
+    if home.features.contains(&Feature::Holders) {
+        home.failed_jobs.insert("backup");
+    }
     home.note(what);
 }
 
@@ -156,6 +160,7 @@ pub(super) fn address(home: &mut Home, random: &mut Random) -> Option<()> {
 
 /// The data on the board's card are destroyed.
 pub(super) fn flash(home: &mut Home, board: &'static str) {
+    home.lose_backups_on(board);
     home.machines.flash(board);
     home.is_applied = false;
     for store in home.stores.iter_mut().filter(|store| !store.name.starts_with("/mnt/disk")) {
@@ -200,6 +205,7 @@ pub(super) fn replace(home: &mut Home, random: &mut Random) -> Option<()> {
     let dead = node(home, random, |node| !home.machines.is_on(node.board));
     let old = dead.or_else(|| node(home, random, |node| is_dispensable(home, node.board)))?;
     cause(home, Fault::Power(old.board));
+    home.lose_backups_on(old.board);
     flash(home, new);
     let has_disk = home.machines.disk.1 == Some(old.board);
     if has_disk {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::home::Home;
 use super::life::Feature;
 use super::machines::{BOARDS, SERVER, TAGS};
-use super::shapes;
+use super::{project, served, shapes};
 use crate::registry;
 use crate::support::sh;
 
@@ -27,13 +27,22 @@ pub(super) struct Compose {
     pub(super) db_tag: &'static str,
     pub(super) side_tag: &'static str,
     pub(super) word: u64,
-    /// The seeds of the generated services.
-    pub(super) shapes: [u64; 2],
+    pub(super) shapes: shapes::Seeds,
+    /// That of the job. None if the stack has no job.
+    pub(super) schedule: Option<&'static str>,
 }
 
 impl Default for Compose {
     fn default() -> Self {
-        Self { db: "db", volume: "rows", db_tag: TAGS[0], side_tag: TAGS[0], word: 0, shapes: [0; 2] }
+        Self {
+            db: "db",
+            volume: "rows",
+            db_tag: TAGS[0],
+            side_tag: TAGS[0],
+            word: 0,
+            shapes: [0; 3],
+            schedule: None,
+        }
     }
 }
 
@@ -43,8 +52,15 @@ pub(super) struct Node {
     pub(super) name: String,
     pub(super) board: &'static str,
     pub(super) is_manager: bool,
-    /// It runs `serve` or has the disk, so other keys of the inventory need it.
+    /// It runs `serve` or the project, or has the disk, so other keys of the inventory need it.
     pub(super) is_needed: bool,
+}
+
+fn remove_nulls(value: &mut Value) {
+    if let Some(keys) = value.as_object_mut() {
+        keys.retain(|_, inner| !inner.is_null());
+        keys.values_mut().for_each(remove_nulls);
+    }
 }
 
 impl Home<'_> {
@@ -62,11 +78,12 @@ impl Home<'_> {
 
     pub(super) fn nodes(&self) -> Vec<Node> {
         let inventory = self.inventory();
+        let named = [&inventory["serve"]["on"], &inventory["stacks"][project::NAME]["compose_on"]];
         let node = |(name, keys): (&String, &Value)| Node {
             name: name.clone(),
             board: keys["address"].as_str().and_then(|it| self.machines.board(it)).expect("a board"),
             is_manager: keys["role"] == "manager",
-            is_needed: inventory["serve"]["on"] == **name || keys["disks"].is_object(),
+            is_needed: named.contains(&&Value::from(name.as_str())) || keys["disks"].is_object(),
         };
         inventory["nodes"].as_object().expect("nodes").iter().map(node).collect()
     }
@@ -79,6 +96,7 @@ impl Home<'_> {
     pub(super) fn edit(&mut self, what: &str, change: impl FnOnce(&mut Value)) {
         let mut inventory = self.inventory();
         change(&mut inventory);
+        remove_nulls(&mut inventory);
         let line = |(key, value): (&String, &Value)| {
             format!("{key}: {}\n", value.to_string().replace("\":", "\": "))
         };
@@ -86,7 +104,7 @@ impl Home<'_> {
         let nodes = keys.remove("nodes").expect("nodes");
         let nodes =
             String::from_iter(nodes.as_object().expect("nodes").iter().map(|it| format!("  {}", line(it))));
-        let rest = String::from_iter(keys.iter().filter(|(_, value)| !value.is_null()).map(line));
+        let rest = String::from_iter(keys.iter().map(line));
         self.edits += 1;
         self.write("cluster.yml", &format!("# Edit {}\nnodes:\n{nodes}{rest}", self.edits));
         self.is_applied = false;
@@ -128,6 +146,14 @@ impl Home<'_> {
                         all["backup"]["volumes"][store.name] = json!("freeze");
                     }
                 }
+                Feature::Holders => {
+                    all["backup"]["to"] = json!("nodes");
+                    all["backup"]["credentials"] = Value::Null;
+                    all["backup"]["volumes"]["web_rows"] = json!({"every": "1m"});
+                }
+                Feature::Project => {
+                    all["stacks"][project::NAME] = json!({"files": [project::FILE], "compose_on": BOARDS[1]});
+                }
                 Feature::Serve => {
                     all["serve"] = json!({
                         "on": BOARDS[0],
@@ -155,6 +181,7 @@ impl Home<'_> {
         }
         self.edit("", |inventory| *inventory = all);
         self.write_compose(self.compose.clone());
+        self.write_project(self.compose.shapes[0]);
     }
 
     /// The services of a compose file, by their short names.
@@ -172,12 +199,13 @@ impl Home<'_> {
         let mut side =
             service("side", compose.side_tag, &format!("grep -q broken /version && exit 1; {idle}"));
         side["environment"] = json!({"WORD": compose.word.to_string()});
+        side["labels"] = json!({"mark": "${MARK:-0}"});
         side["secrets"] = json!(["word"]);
         side["deploy"]["placement"] = json!({"constraints": ["node.labels.room == hall"]});
         side["deploy"]["update_config"] = json!({"monitor": "3s", "failure_action": "rollback"});
         side["deploy"]["rollback_config"] = json!({"monitor": "1s"});
         let mut services = json!({"side": side});
-        for store in &self.stores {
+        for store in self.stores.iter().filter(|store| store.name != project::VOLUME) {
             let (name, source) = match store.name.rsplit_once('/') {
                 Some((_, name)) => (name, store.name),
                 None => (compose.db, compose.volume),
@@ -185,6 +213,9 @@ impl Home<'_> {
             services[name] = service("db", compose.db_tag, STORE);
             services[name]["labels"] = json!({"store": store.name});
             services[name]["volumes"] = json!([format!("{source}:/data")]);
+            if self.features.contains(&Feature::Shapes) {
+                shapes::vary(&mut services[name], compose.shapes[2]);
+            }
         }
         // Without backups, skep asks the user to give it a place.
         if self.features.contains(&Feature::Disk) && !self.features.contains(&Feature::Backup) {
@@ -201,8 +232,13 @@ impl Home<'_> {
         if self.features.contains(&Feature::Shapes) {
             for (place, name) in shapes::NAMES.into_iter().enumerate() {
                 services[name] = service("app", compose.db_tag, idle);
-                shapes::shape(&mut services[name], compose.shapes[place], 8081 + place);
+                shapes::shape(&mut services[name], compose.shapes[place], name, 8081 + place);
             }
+        }
+        if let Some(schedule) = compose.schedule {
+            services[served::JOB] = service("app", TAGS[0], "echo done");
+            services[served::JOB]["deploy"] =
+                json!({"mode": "replicated-job", "labels": {"skep.schedule": schedule}});
         }
         services
     }
@@ -210,7 +246,7 @@ impl Home<'_> {
     pub(super) fn write_compose(&mut self, compose: Compose) {
         let file = json!({
             "services": self.services(&compose),
-            "volumes": {compose.volume: {}},
+            "volumes": {compose.volume: {}, shapes::NAMES[0]: {}, shapes::NAMES[1]: {}},
             "secrets": {"word": {"file": "word"}},
             "networks": {"host": {"external": true}},
         });
@@ -218,13 +254,13 @@ impl Home<'_> {
         self.compose = compose;
     }
 
-    /// Commits both files, and pushes them. This does not need the server's SSH.
+    /// Commits the inventory and the compose files, and pushes them. This does not need the server's SSH.
     pub(super) fn commit(&mut self, flags: &str) {
         let (bench, repository) = (&self.machines.bench, self.machines.folder(SERVER).join("srv/git"));
         let repository = repository.display();
         sh(            &format!(
                 "[ -e .git ] || {{ git init -q -b main; git init -q -b main --bare {repository}; }}
-                 git add cluster.yml web.yml; git -c user.name=skep -c user.email=skep@example.net commit -qm next --allow-empty {flags}
+                 git add cluster.yml web.yml yard.yml; git -c user.name=skep -c user.email=skep@example.net commit -qm next --allow-empty {flags}
                  git push -qf {repository} main"
             ), &bench.file(""));
         self.pushed = Some((self.stack(), self.compose.clone()));

@@ -11,8 +11,9 @@ use super::faults::Disturbance;
 use super::files::{Compose, PLANTED};
 use super::life::{Feature, Life};
 use super::machines::{BOARDS, Machines, SERVER};
-use super::others;
 use super::rows::Store;
+use super::stopwatch::Stopwatch;
+use super::{others, project};
 use crate::checker::view::{Member, Service};
 use crate::checker::{self, Broken, Rule};
 use crate::random::Random;
@@ -47,6 +48,7 @@ pub(super) struct Home<'m> {
     /// What happens during the next command.
     pub(super) disturbance: Option<Disturbance>,
     pub(super) failures: Vec<Failure>,
+    pub(super) stopwatch: Stopwatch,
     step: usize,
     done: Vec<String>,
     log: File,
@@ -60,6 +62,7 @@ impl<'m> Home<'m> {
         let (mut home, mut life) = (Self::set_up(machines, life), life.clone());
         life.steps.iter_mut().for_each(|step| step.done.clear());
         let has_begun = !home.last_members.is_empty();
+        home.stopwatch = Stopwatch::default();
         for step in &mut life.steps {
             if !has_begun || home.failures.len() >= most {
                 break;
@@ -69,10 +72,13 @@ impl<'m> Home<'m> {
             if (step.kind.action)(&mut home, &mut Random(step.number)).is_some() {
                 home.check();
                 step.done = home.done.join("; ");
+                home.stopwatch.steps += 1;
+                home.stopwatch.whole += began.elapsed();
                 let (seed, took) = (life.seed, began.elapsed().as_secs());
                 println!("{seed}.{:<2} {took:3} s  {:10} {}", home.step, step.kind.name, step.done);
             }
         }
+        println!("life {}: {}", life.seed, home.stopwatch);
         if has_begun && home.failures.len() < most {
             home.begin("the end");
             home.recover();
@@ -91,11 +97,12 @@ impl<'m> Home<'m> {
             ("web_rows", true),
             ("/srv/notes", has(Feature::Folder)),
             ("/mnt/disk/films", has(Feature::Disk)),
+            (project::VOLUME, has(Feature::Project)),
         ];
         let mut home = Self {
             machines,
             features: life.features.clone(),
-            compose: Compose { shapes: [2 * life.seed, 2 * life.seed + 1], ..Compose::default() },
+            compose: Compose { shapes: [0, 1, 2].map(|place| 3 * life.seed + place), ..Compose::default() },
             pushed: None,
             edits: 0,
             is_applied: false,
@@ -107,6 +114,7 @@ impl<'m> Home<'m> {
             stuck: BTreeSet::new(),
             disturbance: None,
             failures: Vec::new(),
+            stopwatch: Stopwatch::default(),
             step: 0,
             done: Vec::new(),
             log: File::create(super::folder().join(format!("{}.log", life.name()))).expect("a log"),
@@ -150,7 +158,8 @@ impl<'m> Home<'m> {
     }
 
     pub(super) fn log(&self, text: &str) {
-        writeln!(&self.log, "[{:4} s] {text}", self.began.elapsed().as_secs()).expect("the log is written");
+        writeln!(&self.log, "[{:6.1} s] {text}", self.began.elapsed().as_secs_f32())
+            .expect("the log is written");
     }
 
     /// Says what the step does, for its line in the script.
@@ -183,7 +192,9 @@ impl<'m> Home<'m> {
         self.note(&format!("skep {command}"));
         let disturbance = self.disturbance.take();
         let planted = self.plant(&before);
+        let began = Instant::now();
         let run = self.start_and_wait(command, disturbance);
+        self.stopwatch.changing += began.elapsed();
         if command.starts_with("node reboot") {
             self.machines.find_boards();
         }
@@ -202,7 +213,10 @@ impl<'m> Home<'m> {
 
     /// Runs a command that only reads.
     pub(super) fn ask(&mut self, command: &str) -> Run {
-        self.start_and_wait(command, None)
+        let began = Instant::now();
+        let run = self.start_and_wait(command, None);
+        self.stopwatch.reading += began.elapsed();
+        run
     }
 
     fn start_and_wait(&mut self, command: &str, disturbance: Option<Disturbance>) -> Run {

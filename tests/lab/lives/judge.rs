@@ -4,13 +4,13 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use super::effect;
 use super::faults::Disturbance;
 use super::files::Compose;
 use super::home::Home;
 use super::life::Feature;
 use super::machines::Fault;
-use crate::checker::view::{Service, View};
+use super::{effect, project, served};
+use crate::checker::view::{Container, Service, View};
 use crate::checker::{self, Broken, Rule};
 use crate::support::{Run, lasting};
 
@@ -18,8 +18,9 @@ use crate::support::{Run, lasting};
 const DOWN: [&str; 10] =
     ["waits", "stays down", "stops", "remove", "0/", "warning", "error", "✘", "failed", "rolled back"];
 
+/// With a limit, `up` deploys no stacks, and leaves work on the other nodes.
 fn is_up(command: &str) -> bool {
-    command.split(' ').next() == Some("up")
+    command.split(' ').next() == Some("up") && !command.contains("--limit")
 }
 
 fn names(text: &str, service: &str) -> bool {
@@ -100,7 +101,11 @@ impl Home<'_> {
         let down = view.services().iter().find(is_down).filter(|_| deploys || command == "start");
         let wrong = down.map(|service| format!("{} does not run", service.name));
         let wrong = wrong.or_else(|| self.difference(view, &stack, &self.compose).filter(|_| deploys));
-        let wrong = wrong.or_else(|| self.wrong_member(view).filter(|_| is_up));
+        let mut wrong = wrong.or_else(|| self.wrong_member(view).filter(|_| is_up));
+        let starts_project = is_up || command == format!("stack deploy {}", project::NAME);
+        if starts_project && self.project_is_wrong(view) {
+            wrong = Some("the project does not run on its node alone".to_owned());
+        }
         if let Some(wrong) = wrong {
             return Some(Rule::Truth.broken(format!("has returned 0, but {wrong}")));
         }
@@ -134,10 +139,11 @@ impl Home<'_> {
         Some(format!("{stack}_{name} is not as in its file"))
     }
 
-    /// Asks `serve` for a poll. If it calls the commit deployed, the swarm must have it.
-    pub(super) fn serve_now(&mut self, flags: &str) {
-        self.skep(format!("serve now {flags}").trim());
+    /// Asks `serve` for a poll, and returns whether that has succeeded. If it calls the commit deployed, the swarm must have it.
+    pub(super) fn serve_now(&mut self, flags: &str) -> bool {
+        let code = self.skep(format!("serve now {flags}").trim()).code;
         self.check_serve();
+        code == 0
     }
 
     pub(super) fn check_serve(&mut self) {
@@ -146,7 +152,7 @@ impl Home<'_> {
             self.failed_jobs.extend(["commit", "skep serve"]);
             return;
         }
-        self.failed_jobs.retain(|job| *job == "backup");
+        self.failed_jobs.retain(|job| !["commit", "skep serve"].contains(job));
         let (view, is_behind) = (self.calm(), status.stdout.contains("is new"));
         let pushed = self.pushed.as_ref().filter(|_| !is_behind && view.swarm.is_some());
         let wrong = pushed.and_then(|(stack, compose)| self.difference(&view, stack, compose));
@@ -199,6 +205,12 @@ impl Home<'_> {
 
     fn untrue_status(&self, status: &Run, view: &View) -> Option<Broken> {
         if status.code == 0 {
+            // The user may have removed it, or not have deployed it yet.
+            if self.is_applied && self.project_is_wrong(view) {
+                return Some(
+                    Rule::Truth.broken("the status is green, but the project is not on its node alone"),
+                );
+            }
             return checker::against_green(view, &self.boards());
         }
         let errors = super::advice::errors(status).join("\n");
@@ -237,6 +249,7 @@ impl Home<'_> {
         let is_wrong = |it: &&Service| !view.runs(it) || !["", "completed"].contains(&it.update.as_str());
         words.extend(view.services().iter().filter(is_wrong).map(|service| service.name.clone()));
         words.extend(view.holders(&self.floating_address()).is_empty().then(|| self.floating_address()));
+        words.extend(self.project_is_wrong(view).then(|| project::NAME.to_owned()));
         words.extend((!self.is_applied).then(|| "skep up".to_owned()));
         words
     }
@@ -249,14 +262,21 @@ fn unnamed_stop(command: &str, run: &Run, before: &View, after: &View) -> Option
     } else {
         run.stdout.clone()
     };
-    let mut ran = before.containers().filter(|(_, container)| before.wants(container));
+    let name = |container: &Container| {
+        if project::is_its(container) { format!("{}_shed", project::NAME) } else { container.service.clone() }
+    };
+    let is_server = |container: &Container| {
+        project::is_its(container) || (before.wants(container) && !container.service.ends_with(served::JOB))
+    };
+    let is_named = |container: &Container| {
+        names(&plan, &name(container)) || (project::is_its(container) && names(&plan, project::NAME))
+    };
+    let mut ran = before.containers().filter(|(_, container)| is_server(container));
     let (host, stopped) = ran.find(|(host, container)| {
         let left = after.hosts.get(*host).and_then(|host| host.containers.as_ref());
-        left.is_some_and(|left| !left.contains(container)) && !names(&plan, &container.service)
+        left.is_some_and(|left| !left.contains(container)) && !is_named(container)
     })?;
-    Some(
-        Rule::Plan.broken(format!("has stopped {} on {host}, which its plan does not name", stopped.service)),
-    )
+    Some(Rule::Plan.broken(format!("has stopped {} on {host}, which its plan does not name", name(stopped))))
 }
 
 fn changed_by_refusal(run: &Run, before: &View, after: &View, is_edited: bool) -> Option<Broken> {

@@ -1,8 +1,8 @@
 //! The kinds of steps.
 
 use super::home::Home;
-use super::life::Feature::{self, Backup, Disk, Serve, Shapes};
-use super::{advice, commands, edits, faults, import, keys, rare, shapes};
+use super::life::Feature::{self, Backup, Disk, Project, Serve, Shapes};
+use super::{advice, commands, edits, faults, import, keys, project, rare, served, shapes};
 use crate::random::Random;
 
 /// Makes its choices and does them. Returns None, and has done nothing, if the home has nothing for it to work on.
@@ -20,6 +20,8 @@ pub(super) struct Kind {
 pub(super) enum Role {
     /// Nothing that another step has to end.
     Plain,
+    /// The same, but it has so many cases that it comes more often.
+    Varied,
     /// A fault that lasts until it is healed.
     Lasting,
     Heals,
@@ -60,8 +62,11 @@ pub(super) const KINDS: &[Kind] = &[
     kind("image", Role::Plain, None, rare::image),
     kind("pause", Role::Plain, Some(Serve), rare::pause),
     kind("login", Role::Plain, None, rare::login),
-    kind("key", Role::Plain, None, keys::step),
-    kind("shape", Role::Plain, Some(Shapes), shapes::step),
+    kind("key", Role::Varied, None, keys::step),
+    kind("shape", Role::Varied, Some(Shapes), shapes::step),
+    kind("project", Role::Varied, Some(Project), project::step),
+    kind("job", Role::Plain, Some(Serve), served::job),
+    kind("go-back", Role::Plain, Some(Serve), served::go_back),
     kind("add", Role::Plain, None, edits::add),
     kind("setting", Role::Plain, None, edits::setting),
     kind("version", Role::Plain, None, edits::version),

@@ -14,13 +14,31 @@ pub(super) enum Feature {
     Folder,
     /// A service with its rows on a disk of the last node.
     Disk,
-    /// Two services whose shapes the seed chooses.
+    /// Two services whose shapes the seed chooses. It also varies the services with rows.
     Shapes,
+    /// The nodes keep the backups, and copy one volume each minute.
+    Holders,
+    /// A service with rows that Docker Compose runs.
+    Project,
 }
 
 impl Feature {
-    pub(super) const ALL: [Self; 7] =
-        [Self::Backup, Self::Serve, Self::Floating, Self::Firewall, Self::Folder, Self::Disk, Self::Shapes];
+    pub(super) const ALL: [Self; 9] = [
+        Self::Backup,
+        Self::Serve,
+        Self::Floating,
+        Self::Firewall,
+        Self::Folder,
+        Self::Disk,
+        Self::Shapes,
+        Self::Holders,
+        Self::Project,
+    ];
+
+    pub(super) fn named(name: &str) -> Self {
+        let found = Self::ALL.into_iter().find(|feature| format!("{feature:?}") == name);
+        found.unwrap_or_else(|| panic!("{name} is not a feature"))
+    }
 }
 
 /// What the lives of a test are chosen from.
@@ -62,6 +80,13 @@ impl Life {
         features.extend(
             setting.sometimes.iter().filter(|it| !random.one_in(if **it == Feature::Backup { 4 } else { 2 })),
         );
+        if !features.contains(&Feature::Backup) {
+            features.retain(|feature| *feature != Feature::Holders);
+        }
+        // That release has no Compose of version 2.
+        if release == OLDER {
+            features.retain(|feature| *feature != Feature::Project);
+        }
         let is_chosen = |kind: &&Kind| setting.kinds.is_empty() || setting.kinds.contains(&kind.name);
         let is_possible = |kind: &&Kind| kind.needs.is_none_or(|feature| features.contains(&feature));
         let kinds = Vec::from_iter(KINDS.iter().filter(is_chosen).filter(is_possible));
@@ -72,13 +97,14 @@ impl Life {
                 Role::Lasting if faults >= 2 => 0,
                 Role::Debt if debts >= 2 => 0,
                 Role::Plain | Role::Lasting | Role::Debt => 2,
+                Role::Varied => 6,
                 Role::Heals => 12 * faults,
                 Role::Repairs => 2 + 10 * debts,
             };
             let lots = kinds.iter().flat_map(|kind| std::iter::repeat_n(*kind, weight(kind)));
             let kind = random.pick(lots).expect("a kind of step");
             match kind.role {
-                Role::Plain => {}
+                Role::Plain | Role::Varied => {}
                 Role::Lasting => faults += 1,
                 Role::Debt => debts += 1,
                 Role::Heals => faults = 0,
@@ -126,10 +152,6 @@ impl Life {
         let mut lines = lines.map(Vec::from_iter).filter(|words| !words.is_empty());
         let head = lines.next().expect("SKEP_LIFE has a first line");
         let [seed, release, nodes, managers, names @ ..] = &head[..] else { panic!("{head:?} is too short") };
-        let feature = |name: &&str| {
-            let found = Feature::ALL.into_iter().find(|feature| format!("{feature:?}") == *name);
-            found.unwrap_or_else(|| panic!("{name} is not a feature"))
-        };
         let step = |words: Vec<&str>| {
             let kind = KINDS.iter().find(|kind| kind.name == words[0]).zip(words.get(1));
             let (kind, number) = kind.unwrap_or_else(|| panic!("{words:?} is not a step"));
@@ -140,7 +162,7 @@ impl Life {
             release: (*release).to_owned(),
             nodes: nodes.parse().expect("a number of nodes"),
             managers: managers.parse().expect("a number of managers"),
-            features: names.iter().map(feature).collect(),
+            features: names.iter().copied().map(Feature::named).collect(),
             steps: lines.map(step).collect(),
         }
     }

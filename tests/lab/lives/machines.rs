@@ -10,8 +10,8 @@ use skep::lab::{NodeStatus, Spec};
 
 use super::others;
 use crate::checker::view::View;
-use crate::support::{Bench, sh};
-use crate::{hardware, registry};
+use crate::support::{Bench, OLDER, sh};
+use crate::{hardware, plugins, registry};
 
 pub(super) const SERVER: &str = "n1";
 pub(super) const BOARDS: [&str; 5] = ["n2", "n3", "n4", "n5", "n6"];
@@ -50,7 +50,9 @@ impl Machines {
     pub(super) fn new(release: &str) -> Self {
         let packages = &["busybox-static", "docker-registry", "python3", "git", "e2fsprogs"];
         let mut bench = Bench::up("lives", Spec { nodes: 1, packages, ..Spec::default() });
-        let packages = &["restic", "keepalived", "nftables", "git", "e2fsprogs"];
+        const PACKAGES: [&str; 7] =
+            ["docker-compose", "restic", "keepalived", "nftables", "git", "e2fsprogs", "python3"];
+        let packages = if release == OLDER { &PACKAGES[1..] } else { &PACKAGES[..] };
         let release = Some(release.to_owned());
         bench.grow_to(Spec { nodes: 1 + BOARDS.len(), engine: true, release, packages, ..Spec::default() });
         BOARDS.iter().for_each(|board| bench.lab().stop_node(board).expect("the board goes off"));
@@ -64,6 +66,7 @@ impl Machines {
         for (name, tag) in ["db", "app", "side"].into_iter().flat_map(|name| TAGS.map(|tag| (name, tag))) {
             registry::publish(&bench, SERVER, &format!("{name}/{tag}"), tag);
         }
+        offer_plugins(&bench);
         let disk = (hardware::attach(&bench, SERVER, "300M", "e2fsprogs"), None);
         let (faults, healed, moved) = Default::default();
         let machines =
@@ -246,6 +249,23 @@ impl Machines {
         }
         self.switch_on(&off);
         self.healed = Timestamp::now();
+    }
+}
+
+/// The server has one plugin as a program, and as the images `shelf:v1` and `shelf:v2`.
+fn offer_plugins(bench: &Bench) {
+    let script = format!(
+        "mkdir -p /srv/files; cat >/srv/files/shelf.py <<'END'\n{}END
+         systemd-run -q --working-directory=/srv/files python3 -m http.server
+         root=/srv/plugin; mkdir -p $root/run/docker/plugins $root/data; cp /srv/files/shelf.py $root
+         {}
+         tar -cf /srv/shelf.tar -C $root .",
+        plugins::SHELF,
+        plugins::COPY_PYTHON
+    );
+    bench.on(SERVER, &script);
+    for tag in ["v1", "v2"] {
+        registry::publish(bench, SERVER, &format!("shelf/{tag}"), "plugin");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Which kinds of steps have followed each other, in all runs on this computer. Each life adds a line to one file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -10,11 +10,14 @@ use super::life::{Life, Setting};
 
 /// The best of so many new seeds gets a life.
 const CANDIDATES: u64 = 200;
+/// A step of a kind that has run less often than this counts as much as three new pairs.
+const ENOUGH: usize = 8;
 
 #[derive(Default)]
 pub(super) struct Pairs {
     seen: BTreeSet<[&'static str; 2]>,
-    steps: usize,
+    /// How often each kind has run.
+    steps: BTreeMap<&'static str, usize>,
     last_seed: u64,
 }
 
@@ -45,8 +48,19 @@ impl Pairs {
 
     fn note(&mut self, seed: u64, names: &[&'static str]) {
         self.seen.extend(pairs(names));
-        self.steps += names.len();
+        names.iter().for_each(|name| *self.steps.entry(name).or_default() += 1);
         self.last_seed = self.last_seed.max(seed);
+    }
+
+    fn count(&self, kind: &str) -> usize {
+        self.steps.get(kind).copied().unwrap_or(0)
+    }
+
+    /// How much a life would add to those that have run.
+    fn gain(&self, life: &Life) -> usize {
+        let names = names(life);
+        let rare = BTreeSet::from_iter(names.iter().filter(|name| self.count(name) < ENOUGH));
+        pairs(&names).difference(&self.seen).count() + 3 * rare.len()
     }
 
     /// Notes the steps that have done something.
@@ -57,9 +71,8 @@ impl Pairs {
     /// Lives with seeds that have not run. They are noted at once, so that a run beside this one takes others.
     pub(super) fn choose(mut self, setting: &Setting, runs: u64) -> Vec<Life> {
         let best = |_| {
-            let new = |life: &Life| pairs(&names(life)).difference(&self.seen).count();
             let lives = (1..=CANDIDATES).map(|offset| Life::of(setting, self.last_seed + offset));
-            let life = lives.max_by_key(new).expect("a candidate");
+            let life = lives.max_by_key(|life| self.gain(life)).expect("a candidate");
             self.note(life.seed, &names(&life));
             append(life.seed, &[]);
             life
@@ -73,17 +86,18 @@ impl fmt::Display for Pairs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "a letter for each kind that has followed the kind of the row; columns are in the order of the rows"
+            "how often each kind has run, and a letter for each kind that has followed it; columns are in the order of the rows"
         )?;
         for first in KINDS {
             let cell =
                 |name: &'static str| if self.seen.contains(&[first.name, name]) { &name[..1] } else { "." };
-            writeln!(f, "{:10} {}", first.name, String::from_iter(KINDS.iter().map(|next| cell(next.name))))?;
+            let cells = String::from_iter(KINDS.iter().map(|next| cell(next.name)));
+            writeln!(f, "{:10} {:3} {cells}", first.name, self.count(first.name))?;
         }
         write!(
             f,
             "in all runs, {} steps have seen {} of {} pairs",
-            self.steps,
+            self.steps.values().sum::<usize>(),
             self.seen.len(),
             KINDS.len().pow(2)
         )

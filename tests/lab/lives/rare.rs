@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::commands::{node, run};
+use super::commands::{node, run, some_limit};
 use super::faults::{announce, cause, flash, working};
 use super::home::Home;
 use super::life::Feature;
@@ -12,14 +12,6 @@ use crate::random::Random;
 /// Lets apt believe that the installed engine is older than the one that it offers.
 const AGE_THE_ENGINE: &str =
     r"sed -i '/^Package: docker.io$/,/^$/s/^Version: .*/&~old/' /var/lib/dpkg/status";
-
-/// Half of the time, the option for one node.
-fn some_limit(home: &Home, random: &mut Random) -> String {
-    match random.pick(home.nodes()) {
-        Some(node) if random.one_in(2) => format!(" --limit {}", node.name),
-        _ => String::new(),
-    }
-}
 
 pub(super) fn upgrade(home: &mut Home, random: &mut Random) -> Option<()> {
     let board = working(home, random)?.board;

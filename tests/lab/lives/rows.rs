@@ -9,7 +9,7 @@ use super::home::Home;
 use super::machines::Fault;
 use crate::checker::view::{Container, View};
 use crate::checker::{Rule, neighbours};
-use crate::support::Run;
+use crate::support::{Run, sh};
 
 /// A volume or a folder, and what it must have.
 #[derive(Default)]
@@ -78,6 +78,14 @@ impl Home<'_> {
             let mut own = specs.filter(|spec| spec["ContainerSpec"]["Labels"]["store"] == store.name);
             store.may_stray |=
                 store.is_warned_of && own.any(|spec| !spec["Placement"].to_string().contains("labels.skep."));
+        }
+    }
+
+    /// Call this before a board is lost for good. It may be the holder of backups.
+    pub(super) fn lose_backups_on(&mut self, board: &str) {
+        let notes = sh("cat upper/var/backups/*/nodes/*/copies.json || true", &self.machines.folder(board));
+        for store in self.stores.iter_mut().filter(|store| notes.contains(store.name)) {
+            store.saved = None;
         }
     }
 

@@ -131,9 +131,7 @@ pub(super) fn only_copy() {
     skep(bench, "volume restore web_db --on n1").exits(6).prints(refusal);
     skep(bench, "node rm n4").exits(0).prints("web_db (n4 may keep the newest backup of web_db too)");
     switch_on(bench, "n2");
-    skep(bench, "up");
-    skep(bench, "volume ls").says("`skep volume use web_db n2`");
-    skep(bench, "volume use web_db n2").exits(0);
+    skep(bench, "up").exits(0);
     shows(bench, "n2", "web_db", "first");
     skep(bench, "status").exits(0);
 }
