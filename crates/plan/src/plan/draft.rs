@@ -31,10 +31,10 @@ impl Draft {
     }
 }
 
-/// Removes steps and findings that are only about nodes outside `--limit`.
+/// Removes steps and findings that are only about nodes outside `--limit`, and that no chosen node needs.
 pub(super) fn keep_to_limit(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
     for steps in phases.values_mut() {
-        steps.retain(|step| view.choices.includes(&step.node));
+        steps.retain(|step| view.choices.includes(&step.node) || super::backup::serves_chosen(view, step));
     }
     let concerns = |finding: &Finding| view.choices.concerns(finding);
     plan.origins.retain(|origin| view.choices.includes(&origin.node));

@@ -172,6 +172,19 @@ impl<'a> Assigner<'a> {
     }
 }
 
+/// Whether a node already has backups on nodes, and a chosen machine is new to it, or has lost its repository.
+pub(super) fn must_follow_chosen(view: &ClusterView<'_>, node: &NodeName) -> bool {
+    let has = view.hosts.get(node).and_then(|host| host.facts.backup.as_ref());
+    let Some(noted) = has.map(|has| &has.peers).filter(|peers| !peers.is_empty()) else { return false };
+    let is_new = |now: Peer| noted.iter().all(|then| now != Peer { holds: Vec::new(), ..then.clone() });
+    let has_lost_it = |other: &Node, holding: &Holding| {
+        Peer::holder_of(noted, &node.0).is_some_and(|holder| holder.name == other.name.0)
+            && !holding.has(&node.0)
+    };
+    let mut chosen = holdings(view).filter(|(other, _)| view.choices.includes(&other.name));
+    chosen.any(|(other, holding)| peer(view, other).is_some_and(is_new) || has_lost_it(other, holding))
+}
+
 fn holdings<'a>(view: &ClusterView<'a>) -> impl Iterator<Item = (&'a Node, &'a Holding)> {
     view.seen().map(|(node, host)| (node, &host.facts.surroundings.holding))
 }

@@ -4,9 +4,9 @@ use skep_agent::backup::peers::{KEYS_FILE, Peer, USER};
 use skep_inventory::backup::OnNodes;
 use skep_inventory::model::NodeName;
 
-use super::holders::Assignment;
+use super::holders::{Assignment, must_follow_chosen};
 use super::{BackupAction, is_newcomer, is_state_of, step};
-use crate::cluster::{ClusterView, DataRisk, Finding};
+use crate::cluster::{ClusterView, DataRisk, Finding, Severity};
 use crate::plan::Step;
 
 impl Assignment {
@@ -63,7 +63,8 @@ impl Assignment {
             .hosts
             .get(holder)
             .is_none_or(|host| host.facts.surroundings.holding.login.contains(&own.key));
-        (!knows_it && !view.choices.includes(holder)).then(|| {
+        let is_changed = view.choices.includes(holder) || must_follow_chosen(view, holder);
+        (!knows_it && !is_changed).then(|| {
             Finding::of(
                 node,
                 format!("{holder} has to keep the backups of {node}"),
@@ -79,7 +80,9 @@ impl Assignment {
                 "the backups that {node} had on {holder} are out of reach, so its backups begin again"
             );
             let help = format!("if you need the older ones, stop here and bring {holder} or its disk back");
-            Finding::warning_of(&node.as_str().into(), message, help).risking(DataRisk::StayBehind)
+            // A run that is limited to the holder's new machine must show it too.
+            let nodes = [node, holder].map(|name| NodeName::from(name.as_str()));
+            Finding::new(&nodes, message, help).counted_as(Severity::Warning).risking(DataRisk::StayBehind)
         };
         with_data.map(warning).collect()
     }

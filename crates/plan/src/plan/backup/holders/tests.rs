@@ -99,3 +99,16 @@ fn a_new_address_reaches_all_nodes_and_moves_nothing() {
     assert_eq!(assignment.peers[1].address, "10.9.9.9");
     assert_eq!(shown(assignment), "n1:n3 n2:n1 n3:n2");
 }
+
+#[test]
+fn nodes_outside_the_limit_follow_a_new_machine_and_nothing_else() {
+    let follows = |world: &World| ["n1", "n2"].map(|name| must_follow_chosen(&world.view(), &name.into()));
+    let mut world = set_up(&ALL);
+    world.choices.limit = Some(["n3".into()].into());
+    assert_eq!(follows(&world), [false, false]);
+    // Only n2 has had its backups there.
+    world.facts_mut("n3").surroundings.holding.repositories.clear();
+    assert_eq!(follows(&world), [false, true]);
+    world.facts_mut("n1").backup.as_mut().unwrap().peers.retain(|peer| peer.name != "n3");
+    assert_eq!(follows(&world), [true, true]);
+}
