@@ -124,6 +124,11 @@ impl Assessment {
         matches!(self.cause, Cause::Abandoned(_))
     }
 
+    /// Whether a deployment may help with a new login, because a node cannot get the image. It must not resume a stopped update.
+    pub fn may_need_login(&self) -> bool {
+        self.cause.lacks_image() && self.health.stack.is_some() && self.health.condition != Condition::Stopped
+    }
+
     /// Whether it is a job with a schedule. No command waits for its runs.
     pub fn is_scheduled(&self) -> bool {
         matches!(self.cause, Cause::Scheduled(_))
@@ -148,6 +153,11 @@ impl Assessment {
         if let Cause::Unplaced { why: Some(NoPlace::Down(node)), .. } = &self.cause {
             return format!("it starts by itself when {node} is back");
         }
+        if self.may_need_login() {
+            let help =
+                "if the login of its registry has changed, `skep up` or a deployment sends the new one";
+            return format!("{help}; otherwise, {}", self.health.general_help());
+        }
         let cure = match self.cause.missing_path() {
             Some(MissingPath::Device) => "connect that device to the node of the task",
             Some(MissingPath::FileOrFolder) => CREATE_THE_PATH,
@@ -165,7 +175,7 @@ impl Assessment {
 
     fn next_command(&self) -> Option<NextCommand> {
         match &self.cause {
-            Cause::Abandoned(_) if self.cause.missing_path().is_some() => None,
+            Cause::Abandoned(_) if self.cause.missing_path().is_some() || self.may_need_login() => None,
             Cause::Forgotten | Cause::Abandoned(_) => Some(NextCommand::Restart(self.health.service.clone())),
             Cause::Unplaced { why: Some(NoPlace::ShutDown), .. } => Some(NextCommand::Start),
             Cause::Unplaced { why: Some(NoPlace::Idle(node)), .. } => {

@@ -86,6 +86,7 @@ pub(crate) enum NoPlace {
 pub(crate) struct TaskFailure {
     text: String,
     missing: Option<MissingPath>,
+    lacks_image: bool,
 }
 
 /// What a task binds and its node lacks.
@@ -99,7 +100,11 @@ impl TaskFailure {
     pub(super) fn of(task: &Task) -> Self {
         let kind =
             || if task.error_has("exist: /dev/") { MissingPath::Device } else { MissingPath::FileOrFolder };
-        Self { text: tasks::cause(task), missing: task.lacks_bound_path().then(kind) }
+        Self {
+            text: tasks::cause(task),
+            missing: task.lacks_bound_path().then(kind),
+            lacks_image: task.lacks_image(),
+        }
     }
 }
 
@@ -119,11 +124,20 @@ impl Cause {
     }
 
     pub(super) fn missing_path(&self) -> Option<MissingPath> {
+        self.failure()?.missing
+    }
+
+    pub(super) fn lacks_image(&self) -> bool {
+        self.failure().is_some_and(|failure| failure.lacks_image)
+    }
+
+    /// That of a task which has ended.
+    fn failure(&self) -> Option<&TaskFailure> {
         match self {
             Self::Restarts(failure)
             | Self::Fails(failure)
             | Self::Abandoned(Some(failure))
-            | Self::UpdateStopped { failure: Some(failure), .. } => failure.missing,
+            | Self::UpdateStopped { failure: Some(failure), .. } => Some(failure),
             _ => None,
         }
     }

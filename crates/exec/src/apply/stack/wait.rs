@@ -9,7 +9,10 @@ use skep_docker::{Service, SwarmSnapshot};
 use skep_event::{Event, Sink};
 use skep_stack::compare::RESUMED;
 use skep_stack::converge::{Sent, ServiceWatcher, State};
+use skep_stack::health::Assessment;
+use skep_stack::image::Image;
 use skep_stack::jobs::{self, Ending, Job};
+use skep_stack::login::Logins;
 use skep_stack::tasks::hint;
 use tokio::time::sleep;
 
@@ -44,6 +47,8 @@ struct Followed {
     watcher: ServiceWatcher,
     begun: Instant,
     reported: Option<Progress>,
+    /// The swarm keeps the login of a service's last update, and this run has sent none.
+    may_have_old_login: bool,
 }
 
 impl<'a> Watch<'a> {
@@ -63,7 +68,13 @@ impl<'a> Watch<'a> {
     pub(super) fn follow(&mut self, service: Service, sent: Sent) -> &mut ServiceWatcher {
         let watcher = ServiceWatcher::new(service.spec().clone(), sent);
         let at = self.followed.len();
-        self.followed.push(Followed { service, watcher, begun: Instant::now(), reported: None });
+        self.followed.push(Followed {
+            service,
+            watcher,
+            begun: Instant::now(),
+            reported: None,
+            may_have_old_login: sent == Sent::Nothing,
+        });
         &mut self.followed[at].watcher
     }
 
@@ -127,6 +138,10 @@ impl<'a> Watch<'a> {
         if let Some(job) = Job::of(service, swarm) {
             return Box::pin(self.judge_job(one, &job)).await;
         }
+        if one.may_have_old_login && Assessment::of(service, swarm).may_need_login() {
+            one = Box::pin(self.send_login(one, service)).await;
+            return self.followed.push(one);
+        }
         match one.watcher.look(service, swarm, one.begun.elapsed()) {
             State::Done(how) => self.done(service.name(), how, one.begun.elapsed()),
             State::Failed { cause, task: None } => self.fail(service.name(), cause),
@@ -147,6 +162,21 @@ impl<'a> Watch<'a> {
                 self.keep(one, &format!("{done} of {total} tasks run: {}", health.reason));
             }
         }
+    }
+
+    /// Tasks that run already are not replaced by this. If it fails, the watch reports the missing image.
+    async fn send_login(&self, mut one: Followed, service: &Service) -> Followed {
+        one.may_have_old_login = false;
+        let spec = service.spec();
+        if let Some(login) = Logins::of_environment().to(&Image::read(spec.image()).registry)
+            && let Ok(stored) = self.manager.send(Some(service), spec.clone(), Some(&login)).await
+        {
+            let must_finish = one.watcher.must_finish;
+            one.watcher = ServiceWatcher::new(stored.spec().clone(), Sent::Nothing);
+            one.watcher.must_finish = must_finish;
+            one.service = stored;
+        }
+        one
     }
 
     /// Waits only for a run that the command has asked for. It closes that run itself, so `skep serve` may be off.
