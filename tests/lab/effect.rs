@@ -24,6 +24,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("keys_that_are_taken_out_end_what_skep_has_made", keys_taken_out),
         ("faults_of_apt_and_dpkg_and_a_missing_mkfs_are_cured", hosts),
         ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),
+        ("a_worker_is_rebooted_if_former_managers_lose_the_only_one", networks::after_demotions),
         ("an_engine_that_stays_out_of_the_overlay_restarts_once_more", networks::lost_after_a_restart),
         ("a_vpn_that_is_down_is_not_a_new_address", networks::vpn),
         ("a_change_to_ipv6_names_the_restart_of_tasks", networks::other_family),

@@ -78,3 +78,15 @@ pub(super) fn lost_after_a_restart() {
     assert!(overlay_passes(bench, "n1", "n2"));
     assert_eq!(printed(bench, "n1", "docker node ls --format '{{.Availability}}' | xargs"), "Active Active");
 }
+
+/// The workers have started as managers, so each is content with the other one.
+pub(super) fn after_demotions() {
+    let bench = &Bench::with_engine("effect-demoted", 3);
+    bench.inventory(&[("n1", "manager"), ("n2", "manager"), ("n3", "manager")], "");
+    skep(bench, "up").exits(0);
+    skep(bench, "node reboot n2 n3").exits(0);
+    skep(bench, "node demote n2 n3").exits(0);
+    skep(bench, "node reboot n1").exits(1).says("`skep node reboot n2` helps").never("once more");
+    skep(bench, "node reboot n2").exits(0);
+    assert!(overlay_passes(bench, "n1", "n2") && overlay_passes(bench, "n1", "n3"));
+}

@@ -6,6 +6,7 @@ use std::sync::{Mutex, OnceLock};
 use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Progress};
 use skep_base::words::list;
+use skep_docker::Member;
 use skep_gate::{Comparison, Difference, Expectations, Moment, Promises};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::overlay::{self, Path};
@@ -68,6 +69,10 @@ impl Baseline {
 
 fn restarts_engine(action: &Action) -> bool {
     action.on_tasks() == TaskEffect::StopsEngine(Absence::Step)
+}
+
+fn names<'m>(members: impl Iterator<Item = &'m Member>) -> BTreeSet<NodeName> {
+    members.filter_map(|member| Some(member.inventory_name()?.into())).collect()
 }
 
 fn first_as_fault(differences: &[Difference]) -> Result<(), Fault> {
@@ -180,12 +185,13 @@ impl Executor<'_> {
         if changed.is_empty() {
             return None;
         }
-        let up = match Box::pin(self.members_that_are_up(node)).await {
-            Ok(up) => up,
+        let members = match Box::pin(self.members(node)).await {
+            Ok(members) => members,
             // Without a leader before the plan, a later plan may bring one.
             Err(_) if self.baseline.promises.get().is_none() => return None,
             Err(fault) => return Some(overlay::untried(&fault.cause).into()),
         };
+        let up = names(members.iter().filter(|member| !member.is_down()));
         let senders = &changed & &up;
         if senders.is_empty() {
             return None;
@@ -197,13 +203,19 @@ impl Executor<'_> {
         }
         let limit = if has_restarted { AFTER_A_RESTART } else { AFTER_A_JOIN };
         let blocked = self.await_paths(&senders, &up, &known, limit).await;
+        let managers = Vec::from_iter(names(members.iter().filter(|member| member.is_manager())));
+        if let [only] = &managers[..]
+            && senders.contains(only)
+            && let Some(finding) = overlay::manager_is_lost(&blocked, only)
+        {
+            // It has no suspect, because another restart of that manager would not help.
+            return Some(finding.into());
+        }
         Difference::of_overlay(&blocked, &senders)
     }
 
-    async fn members_that_are_up(&self, node: &NodeName) -> Result<BTreeSet<NodeName>, Fault> {
+    async fn members(&self, node: &NodeName) -> Result<Vec<Member>, Fault> {
         let read = async |again| Ok(self.stack_manager(node, again).await?.api().members().await?);
-        let members = self.through(node, read).await?;
-        let up = members.iter().filter(|member| !member.is_down());
-        Ok(up.filter_map(|member| Some(member.inventory_name()?.into())).collect())
+        self.through(node, read).await
     }
 }

@@ -165,7 +165,7 @@ pub(super) enum Absence {
 /// Whether a node may be away for a while. Reports why not, or warns if the swarm has no manager during that time.
 pub(super) fn may_be_away(node: &NodeName, why: Absence, membership: &Membership, plan: &mut Plan) -> bool {
     let (not, meanwhile) = match why {
-        Absence::NewEngine => ("'s engine is not replaced", "while its engine is replaced"),
+        Absence::NewEngine => ("'s engine is not replaced", "while its engine is stopped"),
         Absence::Reboot => (" is not rebooted", "while it is rebooted"),
     };
     let finding = match membership.standing(node) {
