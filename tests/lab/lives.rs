@@ -40,6 +40,8 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("a_short_life_keeps_all_rules", || live(vec![Life::read(SHORT)])),
         ("a_life_with_rare_steps_keeps_all_rules", || live(vec![Life::read(RARE)])),
+        ("a_life_with_a_project_and_a_job_keeps_all_rules", || live(vec![Life::read(SERVED)])),
+        ("a_life_with_a_new_login_keeps_all_rules", || live(vec![Life::read(NEW_LOGIN)])),
         ("lives_of_a_home_keep_all_rules", || run(&HOME)),
         ("lives_of_a_disturbed_swarm_keep_all_rules", || run(&SWARM)),
         ("lives_of_volumes_keep_all_rules", || run(&VOLUMES)),
@@ -95,6 +97,22 @@ const RARE: &str = "2 trixie 3 3 Backup Floating Firewall Disk
     disk 0
     heal 0
     blank 7";
+
+const SERVED: &str = "4 trixie 3 3 Backup Serve Shapes Holders Project
+    project 1
+    job 1
+    go-back 1
+    shape 3
+    lost 1
+    heal 0      # the node may reject the one task that a restart policy allows
+    up 0";
+
+/// New machines need images, and the swarm has an old login for them.
+const NEW_LOGIN: &str = "5 trixie 3 1 Backup Floating Holders
+    login 1
+    purge 1
+    add 1
+    total-loss 1";
 
 /// Where runs keep the pairs that they have seen, and the scripts and logs of their lives.
 fn folder() -> PathBuf {

@@ -243,6 +243,11 @@ impl<'m> Home<'m> {
         let place = format!("the output of `skep {command}`");
         self.report(checker::leak(&place, &format!("{stdout}{stderr}"), &self.secrets));
         self.check_advice(&stdout);
+        if stdout.contains("to `--limit`") && !command.contains("--limit") {
+            self.report(Some(
+                Rule::Advice.broken(format!("`skep {command}` blames a limit that it was not given")),
+            ));
+        }
         Run { code, stdout, stderr }
     }
 

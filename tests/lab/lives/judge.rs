@@ -63,7 +63,7 @@ impl Home<'_> {
                 || (before.swarm.is_some() && self.machines.view().swarm.is_none()).then_some(());
             let lost = after.swarm.is_none().then(|| lasting(30, has_lost_leader)).flatten();
             found.push(lost.map(|()| Rule::Swarm.broken("has cost the quorum")));
-            found.push(unnamed_stop(command, run, before, &after));
+            found.push(unnamed_stop(command, run, before, &after, &self.caught_up_by_serve(before, &after)));
         }
         if during.is_none() {
             found.push(self.lost_successor(command, run, before, &after));
@@ -76,6 +76,15 @@ impl Home<'_> {
         }
         found.into_iter().for_each(|broken| self.report_of(command, broken));
         self.check_rows(&after);
+    }
+
+    /// The services that `serve` has changed meanwhile, to a commit that it could not deploy when it was pushed.
+    fn caught_up_by_serve(&self, before: &View, after: &View) -> Vec<String> {
+        let (Some((stack, compose)), true) = (&self.pushed, self.failed_jobs.contains("commit")) else {
+            return Vec::new();
+        };
+        let left = self.differing(after, stack, compose);
+        self.differing(before, stack, compose).into_iter().filter(|name| !left.contains(name)).collect()
     }
 
     fn lost_successor(&self, command: &str, run: &Run, before: &View, after: &View) -> Option<Broken> {
@@ -123,8 +132,12 @@ impl Home<'_> {
         wrong.map(|node| format!("{} is not a working member with its role", node.name))
     }
 
-    /// The first service of a compose file that the swarm has in another form.
     fn difference(&self, view: &View, stack: &str, compose: &Compose) -> Option<String> {
+        Some(format!("{} is not as in its file", self.differing(view, stack, compose).first()?))
+    }
+
+    /// The services of a compose file that the swarm has in another form.
+    fn differing(&self, view: &View, stack: &str, compose: &Compose) -> Vec<String> {
         let services = self.services(compose);
         let differs = |(name, wanted): &(&String, &serde_json::Value)| {
             let found = view.services().iter().find(|service| service.name == format!("{stack}_{name}"));
@@ -135,8 +148,8 @@ impl Home<'_> {
                 image != wanted["image"].as_str() || spec["Env"] != serde_json::json!(word)
             })
         };
-        let (name, _) = services.as_object()?.iter().find(differs)?;
-        Some(format!("{stack}_{name} is not as in its file"))
+        let all = services.as_object().into_iter().flatten();
+        all.filter(differs).map(|(name, _)| format!("{stack}_{name}")).collect()
     }
 
     /// Asks `serve` for a poll, and returns whether that has succeeded. If it calls the commit deployed, the swarm must have it.
@@ -256,7 +269,13 @@ impl Home<'_> {
 }
 
 /// `serve` prints no plan, so its progress counts.
-fn unnamed_stop(command: &str, run: &Run, before: &View, after: &View) -> Option<Broken> {
+fn unnamed_stop(
+    command: &str,
+    run: &Run,
+    before: &View,
+    after: &View,
+    by_serve: &[String],
+) -> Option<Broken> {
     let plan = if command.starts_with("serve") {
         format!("{}{}", run.stdout, run.stderr)
     } else {
@@ -271,7 +290,7 @@ fn unnamed_stop(command: &str, run: &Run, before: &View, after: &View) -> Option
     let is_named = |container: &Container| {
         names(&plan, &name(container)) || (project::is_its(container) && names(&plan, project::NAME))
     };
-    let mut ran = before.containers().filter(|(_, container)| is_server(container));
+    let mut ran = before.containers().filter(|(_, it)| is_server(it) && !by_serve.contains(&it.service));
     let (host, stopped) = ran.find(|(host, container)| {
         let left = after.hosts.get(*host).and_then(|host| host.containers.as_ref());
         left.is_some_and(|left| !left.contains(container)) && !is_named(container)
