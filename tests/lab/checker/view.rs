@@ -139,8 +139,12 @@ impl View {
     pub(crate) fn runs(&self, service: &Service) -> bool {
         let replicas = service.spec["Mode"]["Replicated"]["Replicas"].as_u64();
         let wanted = replicas.map_or_else(|| self.places(service), |it| it as usize);
-        let own = self.containers().filter(|(_, it)| it.service == service.name && self.wants(it));
-        own.count() >= wanted
+        self.running(service) >= wanted
+    }
+
+    /// How many containers of a service run that the swarm wants.
+    pub(crate) fn running(&self, service: &Service) -> usize {
+        self.containers().filter(|(_, it)| it.service == service.name && self.wants(it)).count()
     }
 
     /// How many tasks a service without replicas should have. The swarm may have given up the one of a node.

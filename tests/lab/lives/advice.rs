@@ -123,9 +123,11 @@ impl Home<'_> {
         let mut last = String::new();
         for _ in 0..2 {
             let mut up = self.skep("up");
-            // Its errors end with "then deploy again", one for each volume.
+            // Its errors end with "then deploy again" or "then run `skep up`", one for each volume.
             for _ in 0..=self.stores.len() {
-                let asks_for_it = errors(&up).into_iter().filter(|error| error.contains(" again"));
+                let has_next_try =
+                    |error: &String| error.contains(" again") || error.ends_with("then run `skep up`");
+                let asks_for_it = errors(&up).into_iter().filter(has_next_try);
                 let mut advised = asks_for_it.map(|error| fixes(commands(&error)));
                 let Some(commands) = advised.find(|all| all.iter().any(|it| it != "up")) else { break };
                 commands.iter().for_each(|command| drop(self.obey(command)));

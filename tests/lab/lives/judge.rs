@@ -89,7 +89,15 @@ impl Home<'_> {
 
     fn lost_successor(&self, command: &str, run: &Run, before: &View, after: &View) -> Option<Broken> {
         let lost = |view: &View| {
-            let is_down = |old: &&Service| view.services().iter().any(|it| it.id == old.id && !view.runs(it));
+            // A new node may reject the only task that a global service gets there. That task has had no predecessor.
+            let has_only_not_grown = |old: &Service| {
+                let tasks = view.swarm.iter().flat_map(|swarm| &swarm.tasks);
+                let wanted = tasks.filter(|task| task.service == old.id && task.is_wanted).count();
+                old.spec["Mode"]["Global"].is_object() && view.running(old) >= wanted.max(before.running(old))
+            };
+            let is_down = |old: &&Service| {
+                view.services().iter().any(|it| it.id == old.id && !view.runs(it)) && !has_only_not_grown(old)
+            };
             let mut ran = before.services().iter().filter(|service| before.runs(service));
             let lost = ran.find(|service| is_down(service) && !names_as_down(run, &service.name))?;
             Some(
