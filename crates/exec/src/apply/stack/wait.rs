@@ -38,6 +38,8 @@ pub(super) struct Watch<'a> {
     followed: Vec<Followed>,
     /// What the lines of a failed task must not show.
     secrets: &'a [SecretString],
+    /// The user's logins to registries, if the nodes may get them.
+    logins: Option<&'a Logins>,
     /// Services that are finished, and whether they run.
     pub(super) ended: BTreeMap<String, bool>,
 }
@@ -53,11 +55,15 @@ struct Followed {
 
 impl<'a> Watch<'a> {
     pub(super) fn new(manager: &'a Manager, waiting: Waiting<'a>) -> Self {
-        Self { manager, waiting, followed: Vec::new(), secrets: &[], ended: BTreeMap::new() }
+        Self { manager, waiting, followed: Vec::new(), secrets: &[], logins: None, ended: BTreeMap::new() }
     }
 
     pub(super) fn hiding(self, secrets: &'a [SecretString]) -> Self {
         Self { secrets, ..self }
+    }
+
+    pub(super) fn with_logins(self, logins: Option<&'a Logins>) -> Self {
+        Self { logins, ..self }
     }
 
     pub(super) fn announce(&self, service: &str) {
@@ -168,7 +174,7 @@ impl<'a> Watch<'a> {
     async fn send_login(&self, mut one: Followed, service: &Service) -> Followed {
         one.may_have_old_login = false;
         let spec = service.spec();
-        if let Some(login) = Logins::of_environment().to(&Image::read(spec.image()).registry)
+        if let Some(login) = self.logins.and_then(|logins| logins.to(&Image::read(spec.image()).registry))
             && let Ok(stored) = self.manager.send(Some(service), spec.clone(), Some(&login)).await
         {
             let must_finish = one.watcher.must_finish;
