@@ -201,8 +201,9 @@ impl Forecast {
         let departure = |stop: &Stop| match stop.cause {
             Cause::Node(Absence::UntilActivated) => Some(Departure::Drain),
             Cause::Node(Absence::UntilStart) => Some(Departure::Shutdown),
-            Cause::Node(Absence::Replaced) => Some(Departure::Replacement),
-            Cause::Node(Absence::ForGood) => Some(Departure::Removal),
+            // A new machine only gets the volumes of its own name.
+            Cause::Node(Absence::Replaced) if stop.node == stop.step.node => Some(Departure::Replacement),
+            Cause::Node(Absence::Replaced | Absence::ForGood) => Some(Departure::Removal),
             Cause::Node(Absence::Step | Absence::Turn)
             | Cause::Constraint
             | Cause::Data

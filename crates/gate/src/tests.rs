@@ -17,6 +17,7 @@ use skep_plan::cluster::Finding;
 use skep_plan::plan::layout::{Address, Layout};
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_volumes::left_behind::Departure;
 use skep_world::World;
 
 use super::*;
@@ -126,6 +127,17 @@ fn relabel(node: &str) -> SwarmAction {
 fn table(input: &GateInput<'_>, actions: &[SwarmAction]) -> Vec<String> {
     let checked = check(&plan("n2", actions.iter().cloned().map(Action::Swarm)), input);
     checked.plan().interruptions.iter().map(|it| format!("{} {}", it.service, it.what)).collect()
+}
+
+#[test]
+fn a_new_machine_with_another_name_replaces_no_volumes() {
+    let home = Home::new();
+    let departures = |new_machine: &str| {
+        let forget = SwarmAction::Forget { node_id: "n2".into(), manager: false };
+        Vec::from_iter(plan(new_machine, [Action::Swarm(forget)]).forecast(&home.input(), &[]).departures())
+    };
+    assert_eq!(departures("n2"), [("n2".into(), Departure::Replacement)]);
+    assert_eq!(departures("attic"), [("n2".into(), Departure::Removal)]);
 }
 
 #[test]
