@@ -1,5 +1,6 @@
 //! A run that ends with 0 has left everything running. Each test reads the containers and processes of the nodes itself.
 
+mod logins;
 mod networks;
 mod placed;
 pub(crate) mod upgrades;
@@ -7,14 +8,16 @@ mod wrapper;
 
 use std::fs;
 
+use crate::hardware;
 use crate::support::{Bench, Run, Test, confirmed as skep};
-use crate::{hardware, registry};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("a_drain_leaves_no_service_down_whatever_its_restart_policy", policies),
         ("a_drain_names_a_task_without_room_and_fails_if_a_successor_does", no_successor),
-        ("a_successor_gets_the_login_of_today", new_password),
+        ("a_successor_gets_the_login_of_today", logins::successor),
+        ("a_new_node_gets_the_login_of_today", logins::new_node),
+        ("a_deployment_sends_the_login_of_today_unless_it_must_not", logins::deployment),
         ("a_server_that_the_swarm_has_given_up_is_an_error_and_is_started", given_up),
         ("servers_without_ports_are_started_after_a_reboot_by_hand", reboot_by_hand),
         ("a_job_is_rolled_back_and_deployed_again", job),
@@ -24,7 +27,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("keys_that_are_taken_out_end_what_skep_has_made", keys_taken_out),
         ("faults_of_apt_and_dpkg_and_a_missing_mkfs_are_cured", hosts),
         ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),
-        ("a_worker_is_rebooted_if_former_managers_lose_the_only_one", networks::after_demotions),
+        ("a_worker_restarts_if_former_managers_lose_the_only_one", networks::after_demotions),
         ("an_engine_that_stays_out_of_the_overlay_restarts_once_more", networks::lost_after_a_restart),
         ("a_vpn_that_is_down_is_not_a_new_address", networks::vpn),
         ("a_change_to_ipv6_names_the_restart_of_tasks", networks::other_family),
@@ -33,6 +36,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("successors_that_wait_together_start_in_turn", wrapper::two_successors),
         ("a_log_with_zeros_ends_with_an_error", damaged_log),
         ("up_after_a_shutdown_leaves_no_late_node_drained", up_after_shutdown),
+        ("a_removed_member_gets_new_options_and_joins_again", removed_member),
         ("a_plan_says_once_what_outlasts_its_key", lasting_keys),
     ]
 }
@@ -153,33 +157,6 @@ fn no_successor() {
     bench.on("n1", "rm /srv/poison");
     skep(bench, "node activate n2").exits(0);
     skep(bench, "stack rm web").exits(0);
-}
-
-fn new_password() {
-    let bench = &Bench::with_registry("effect-login", 2, None);
-    registry::configure(bench, "n1", "");
-    let name = format!("{}:5001", bench.address("n1"));
-    bench.inventory(&NODES[..2], &format!("engine: {{options: {{insecure-registries: ['{name}']}}}}\n"));
-    skep(bench, "up").exits(0);
-    import(bench, "n2", &format!("{name}/app"));
-    bench.on(
-        "n2",
-        &format!("echo 'open barley' | docker login -u pi --password-stdin {name} && docker push {name}/app"),
-    );
-    let with_login = |words: &str, config: String| {
-        fs::write(bench.file("config.json"), config).unwrap();
-        let words: Vec<_> = words.split(' ').chain(["--yes"]).collect();
-        Run::of(&bench.command(&words).env("DOCKER_CONFIG", bench.file("")).output().unwrap())
-    };
-    bench.on("n1", "docker node update --availability pause n1");
-    let deploy = write_stack(bench, &[server("app", "", "").replace("localhost", &name)]);
-    with_login(&deploy, registry::login(&name)).exits(0);
-    bench.on("n1", "docker node update --availability active n1; docker image prune -af");
-
-    bench.on("n1", "sed -i s/^pi:/po:/ /srv/users; systemctl restart docker-registry");
-    bench.settles_to("n1", "ss -Hltn 'sport = :5001' | wc -l", "1");
-    with_login("node drain n2", registry::login_of("po", &name)).exits(0).says("today's login");
-    assert_eq!(running(bench, "n1"), "web_app");
 }
 
 fn given_up() {
@@ -308,6 +285,17 @@ fn keys_taken_out() {
     skep(bench, "plan --exit-code").exits(0);
     skep(bench, "undo last").exits(0);
     assert_eq!(state(), "own,added 1 2 mine room skep.labels skep.node");
+}
+
+fn removed_member() {
+    let bench = &swarm("effect-removed", 2);
+    bench.lab().stop_node("n2").unwrap();
+    bench.succeeds_on("n1", "docker node rm --force n2");
+    bench.lab().start_node("n2").unwrap();
+    bench.succeeds_on("n2", "docker info");
+    bench.inventory(&NODES[..2], "engine: {options: {log-level: warn}}\n");
+    skep(bench, "up").exits(0).prints("leave the swarm and join again");
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
 }
 
 fn lasting_keys() {

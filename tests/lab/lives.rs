@@ -37,7 +37,7 @@ use machines::Machines;
 use pairs::Pairs;
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![
+    let lives: Vec<Test> = vec![
         ("a_short_life_keeps_all_rules", || live(vec![Life::read(SHORT)])),
         ("a_life_with_rare_steps_keeps_all_rules", || live(vec![Life::read(RARE)])),
         ("a_life_with_a_project_and_a_job_keeps_all_rules", || live(vec![Life::read(SERVED)])),
@@ -46,9 +46,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("lives_of_a_disturbed_swarm_keep_all_rules", || run(&SWARM)),
         ("lives_of_volumes_keep_all_rules", || run(&VOLUMES)),
         ("lives_of_pushes_keep_all_rules", || run(&PUSHES)),
-        ("the_checker_finds_planted_faults", planted::run),
-        ("the_checker_finds_lost_things_and_missing_effects", planted::effects),
-    ]
+    ];
+    [lives, planted::trials()].concat()
 }
 
 const HOME: Setting =
@@ -107,11 +106,12 @@ const SERVED: &str = "4 trixie 3 3 Backup Serve Shapes Holders Project
     heal 0      # the node may reject the one task that a restart policy allows
     up 0";
 
-/// New machines need images, and the swarm has an old login for them.
+/// New machines need images, and the swarm has an old login for them. The holders must learn their keys.
 const NEW_LOGIN: &str = "5 trixie 3 1 Backup Floating Holders
     login 1
     purge 1
     add 1
+    replace 1
     total-loss 1";
 
 /// Where runs keep the pairs that they have seen, and the scripts and logs of their lives.
@@ -141,11 +141,12 @@ fn run(setting: &Setting) {
 
 /// Lives of one release share a lab. Each begins with blank cards.
 fn live(lives: Vec<Life>) {
+    let most_failures = number("SKEP_LIFE_FAILURES").unwrap_or(5) as usize;
     let mut failed = Vec::new();
     for lives in lives.chunk_by(|one, other| one.release == other.release) {
         let mut machines = Machines::new(&lives[0].release);
         for life in lives {
-            let (done, failures) = Home::live(&mut machines, life, 5);
+            let (done, failures) = Home::live(&mut machines, life, most_failures);
             Pairs::add(life.seed, &done);
             for Failure { step, broken } in &failures {
                 println!("seed {}, step {step}: {broken}", life.seed);

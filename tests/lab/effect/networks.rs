@@ -86,7 +86,9 @@ pub(super) fn after_demotions() {
     skep(bench, "up").exits(0);
     skep(bench, "node reboot n2 n3").exits(0);
     skep(bench, "node demote n2 n3").exits(0);
-    skep(bench, "node reboot n1").exits(1).says("`skep node reboot n2` helps").never("once more");
-    skep(bench, "node reboot n2").exits(0);
+    skep(bench, "node reboot n1")
+        .exits(0)
+        .prints("the engine of n2 restarts in this plan")
+        .never("once more");
     assert!(overlay_passes(bench, "n1", "n2") && overlay_passes(bench, "n1", "n3"));
 }

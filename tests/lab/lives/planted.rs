@@ -7,7 +7,16 @@ use super::life::Life;
 use super::machines::Machines;
 use crate::checker::{self, Rule};
 use crate::random::Random;
-use crate::support::Run;
+use crate::support::{Run, Test};
+
+pub(super) fn trials() -> Vec<Test> {
+    vec![
+        ("the_checker_finds_faults_on_hosts", || in_a_home(11, on_hosts)),
+        ("the_checker_finds_wrong_plans_results_and_advice", || in_a_home(12, in_commands)),
+        ("the_checker_finds_lost_things_and_missing_effects", || in_a_home(13, in_effects)),
+        ("a_life_shrinks_to_the_steps_that_it_needs", shrinks),
+    ]
+}
 
 #[track_caller]
 fn has_found(home: &mut Home, rule: Rule, text: &str) {
@@ -15,14 +24,20 @@ fn has_found(home: &mut Home, rule: Rule, text: &str) {
     assert!(found.iter().any(|it| it.rule == rule && it.what.contains(text)), "{rule:?}, {text}: {found:#?}");
 }
 
-pub(super) fn run() {
-    let life = Life::read("0 trixie 2 1 Floating");
+/// Plants faults in a home that keeps all rules.
+fn in_a_home(seed: u64, plant: fn(&mut Home)) {
+    let life = Life::read(&format!("{seed} trixie 2 1 Floating"));
     let machines = &mut Machines::new(&life.release);
     let home = &mut Home::set_up(machines, &life);
     assert!(home.failures.is_empty(), "{}", home.failures[0].broken);
-    let on = |home: &Home, board: &str, script: &str| home.machines.bench.on(board, script);
-    let silent = |code| Run { code, stdout: String::new(), stderr: String::new() };
+    plant(home);
+}
 
+fn on(home: &Home, board: &str, script: &str) {
+    home.machines.bench.on(board, script);
+}
+
+fn on_hosts(home: &mut Home) {
     let board = home.stores[0].board.clone().expect("the service has written");
     on(home, &board, "sed -i '$d' /var/lib/docker/volumes/web_rows/_data/rows");
     home.check();
@@ -46,6 +61,19 @@ pub(super) fn run() {
     home.report(checker::stored_leak(&home.machines.bench, &view, &home.secrets));
     has_found(home, Rule::Secrets, "the log of n3");
 
+    // It may have the floating address too.
+    on(
+        home,
+        "n3",
+        &format!("docker swarm leave; docker swarm init --advertise-addr {}", home.machines.address("n3")),
+    );
+    home.report(checker::second_swarm(&home.machines.hosts(), &["n2".to_owned(), "n3".to_owned()]));
+    has_found(home, Rule::Swarm, "different swarms");
+}
+
+fn in_commands(home: &mut Home) {
+    let view = home.calm();
+    let silent = |code| Run { code, stdout: String::new(), stderr: String::new() };
     on(
         home,
         "n2",
@@ -73,17 +101,10 @@ pub(super) fn run() {
     home.write("web.yml", "services: {}\n");
     super::advice::step(home, &mut Random(0));
     has_found(home, Rule::Advice, "web_side");
+}
 
-    // It may have the floating address too.
-    on(
-        home,
-        "n3",
-        &format!("docker swarm leave; docker swarm init --advertise-addr {}", home.machines.address("n3")),
-    );
-    home.report(checker::second_swarm(&home.machines.hosts(), &["n2".to_owned(), "n3".to_owned()]));
-    has_found(home, Rule::Swarm, "different swarms");
-
-    // A life that fails if it has a cable and a night.
+/// A life that fails if it has a cable and a night.
+fn shrinks() {
     let life = Life::read("0 trixie 1 1\nup 1\ncable 2\ndrain 3\nheal 4\nup 5\nnight 6\nundo 7");
     let has = |life: &Life, name: &str| life.steps.iter().any(|step| step.kind.name == name);
     let script =
@@ -92,11 +113,7 @@ pub(super) fn run() {
     assert_eq!(Vec::from_iter(again.steps.iter().map(|step| step.number)), [2, 6]);
 }
 
-pub(super) fn effects() {
-    let life = Life::read("0 trixie 2 1 Floating");
-    let machines = &mut Machines::new(&life.release);
-    let home = &mut Home::set_up(machines, &life);
-    assert!(home.failures.is_empty(), "{}", home.failures[0].broken);
+fn in_effects(home: &mut Home) {
     for (command, thing) in
         [("docker secret rm web_word-mine", "(secret)"), ("sed -i /printer/d /etc/hosts", "printer` (n2)")]
     {

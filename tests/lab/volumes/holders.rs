@@ -22,10 +22,16 @@ fn backups(bench: &Bench) -> Vec<String> {
         .collect()
 }
 
-pub(super) fn settings() {
-    let bench = &lab("holders", None);
-    up_with(bench, "").exits(0);
-    skep(bench, "volume backup web_db").exits(0);
+/// A lab in which n4 holds one backup of `web_db`.
+fn with_a_backup(test: &str) -> Bench {
+    let bench = lab(test, None);
+    up_with(&bench, "").exits(0);
+    skep(&bench, "volume backup web_db").exits(0);
+    bench
+}
+
+pub(super) fn other_holders() {
+    let bench = &with_a_backup("holders");
     let first = backups(bench);
 
     // A move that fails leaves the repository in use.
@@ -39,6 +45,22 @@ pub(super) fn settings() {
     skep(bench, "up").exits(0).prints("take the backups of n2 over from n4");
     bench.on("n4", "! id skep-backup && test ! -e /var/backups/skep");
     skep(bench, "plan --exit-code").exits(0);
+    assert_eq!(backups(bench), first);
+
+    bench.inventory(&NODES, sections(bench, "").split("backup:").next().unwrap());
+    skep(bench, "up").exits(0).prints("remove the login skep-backup");
+    bench.on(
+        "n1",
+        &format!("! id skep-backup && ! ls /etc/ssh/sshd_config.d/*backup* && test -f {HELD}/n2/config"),
+    );
+    skep(bench, "plan --exit-code").exits(0);
+}
+
+pub(super) fn small_folder() {
+    let bench = &lab("small-folder", None);
+    up_with(bench, "holders: [n1, n2]").exits(0);
+    skep(bench, "volume backup web_db").exits(0);
+    let first = backups(bench);
 
     bench.on("n1", "mkdir /srv/small; mount -t tmpfs -o size=100M,mode=755 small /srv/small");
     up_with(bench, "holders: [n1, n2], folder: /srv/small").exits(0);
@@ -53,21 +75,10 @@ pub(super) fn settings() {
     assert_eq!(bench.on("n1", "du -sm /srv/small | cut -f1"), "1\n");
     bench.on("n1", "head -c 92M /dev/zero >/srv/small/other");
     skep(bench, "volume backup web_db").exits(1).says("of which 10 MiB must stay");
-
-    bench.inventory(&NODES, sections(bench, "").split("backup:").next().unwrap());
-    skep(bench, "up").exits(0).prints("remove the login skep-backup");
-    bench.on(
-        "n1",
-        "! id skep-backup && ! ls /etc/ssh/sshd_config.d/*backup* && test -f /srv/small/nodes/n2/config",
-    );
-    skep(bench, "plan --exit-code").exits(0);
 }
 
-pub(super) fn members() {
-    let bench = &lab("members", None);
-    up_with(bench, "").exits(0);
-    skep(bench, "volume backup web_db").exits(0);
-
+pub(super) fn blank_holder() {
+    let bench = &with_a_backup("blank-holder");
     switch_off(bench, "n4");
     skep(bench, "status").prints("web_db on n2 has no copy: n4 keeps its backups, and is down");
     skep(bench, "plan").never("backup").says("within 2 s");
@@ -77,7 +88,12 @@ pub(super) fn members() {
     bench.on("n4", "rm -r /var/backups/skep /etc/ssh/skep-backup.keys");
     skep(bench, "up").exits(0).prints("its backups begin again");
     assert_eq!(bench.on("n1", &copied("n2")), "second\n");
+}
+
+pub(super) fn renamed_members() {
+    let bench = &with_a_backup("renamed");
     let first = backups(bench);
+    write_page(bench, "n2", "second");
 
     let text = fs::read_to_string(bench.inventory_path()).unwrap();
     fs::write(bench.inventory_path(), text.replace("  n2: ", "  cellar: ").replace("  n4: ", "  attic: "))
@@ -95,9 +111,7 @@ pub(super) fn members() {
 }
 
 pub(super) fn new_address() {
-    let bench = &lab("address", None);
-    up_with(bench, "").exits(0);
-    skep(bench, "volume backup web_db").exits(0);
+    let bench = &with_a_backup("address");
     let first = backups(bench);
 
     let old = bench.address("n4");
@@ -116,9 +130,7 @@ pub(super) fn new_address() {
 
 /// n4 takes over from n2, whose backups it holds, and is lost before its own first backup.
 pub(super) fn only_copy() {
-    let bench = &lab("only-copy", None);
-    up_with(bench, "").exits(0);
-    skep(bench, "volume backup web_db").exits(0);
+    let bench = &with_a_backup("only-copy");
     switch_off(bench, "n2");
     bench.on("n4", &format!("iptables -I OUTPUT -d {} -p tcp --dport 22 -j REJECT", bench.address("n1")));
     skep(bench, "volume restore web_db --on n4").exits(0).says("n4 has failed");
@@ -134,24 +146,4 @@ pub(super) fn only_copy() {
     skep(bench, "up").exits(0);
     shows(bench, "n2", "web_db", "first");
     skep(bench, "status").exits(0);
-}
-
-/// Both commands are about one node, but the others must learn its key.
-pub(super) fn new_machines() {
-    let bench = &mut lab("new-machines", None);
-    bench.grow(5, true);
-    bench.inventory(&NODES[..2], &sections(bench, "to: nodes, holders: [n1, n2]"));
-    skep(bench, "up").exits(0);
-    skep(bench, &format!("node add root@{} --name n4", bench.address("n4"))).exits(0);
-    skep(bench, "plan --exit-code").exits(0);
-    up_with(bench, "holders: [n2, n4]").exits(0);
-    skep(bench, "volume backup web_db").exits(0);
-
-    switch_off(bench, "n4");
-    write_page(bench, "n2", "second");
-    skep(bench, &format!("node replace n4 root@{}", bench.address("n5")))
-        .exits(0)
-        .prints("its backups begin again");
-    assert_eq!(bench.on("n1", &copied("n2")), "second\n");
-    skep(bench, "plan --exit-code").exits(0);
 }
