@@ -18,6 +18,7 @@ pub(crate) mod exit;
 pub(crate) mod failure;
 pub(crate) mod file_warnings;
 mod first_login;
+mod first_tasks;
 mod fleet;
 pub(crate) mod floating;
 pub(crate) mod fresh_boards;

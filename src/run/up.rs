@@ -29,8 +29,8 @@ use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, backup, cut_off, exit, first_login, floating, fresh_boards, image, incomplete, joined,
-    managers, placed, plugins, restoring, ssh_key, taken_out, volume,
+    Run, ask, backup, cut_off, exit, first_login, first_tasks, floating, fresh_boards, image, incomplete,
+    joined, managers, placed, plugins, restoring, ssh_key, taken_out, volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -215,6 +215,9 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     }
     if !is_whole || flow.run.common.is_declined() {
         return;
+    }
+    if flow.is_well() && !Box::pin(first_tasks::await_all(flow.connections())).await {
+        flow.code = Some(exit::FAILED);
     }
     volume::standby::prepare_after(flow).await;
     // If no host has changed, the deployment of the stacks notes this without a request of its own.

@@ -1,10 +1,11 @@
 //! Whether services have their tasks again after a drain or a restart.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use skep_docker::{Service, SwarmSnapshot, Task};
+use skep_inventory::model::NodeName;
 
-use super::health::Cause;
+use super::health::{Cause, Condition};
 use super::replicas::{Replica, Replicas};
 
 /// How far a replica or a service is, from good to bad.
@@ -54,6 +55,18 @@ pub fn running_tasks<'a>(service: &'a Service, swarm: &'a SwarmSnapshot) -> Vec<
         .filter(|tasks| !all.is_crashing(tasks))
         .filter_map(|tasks| all.running_task(tasks))
         .collect()
+}
+
+/// The services that have a task on one of these nodes, and that are starting or may need a new login for their image.
+pub fn starting_on<'a>(nodes: &BTreeSet<NodeName>, swarm: &'a SwarmSnapshot) -> Vec<&'a Service> {
+    let is_there =
+        |task: &Task| swarm.member_of(task).is_some_and(|member| nodes.contains(&member.name().into()));
+    let is_starting = |replicas: &Replicas<'_>| {
+        let assessment = replicas.assess();
+        assessment.health.condition == Condition::Starting || assessment.may_need_login()
+    };
+    let starting = services(swarm).filter(is_starting).map(|replicas| replicas.service);
+    starting.filter(|service| swarm.tasks_of(service).any(is_there)).collect()
 }
 
 /// Whether a node went down with one of its tasks.

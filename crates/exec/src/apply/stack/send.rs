@@ -8,6 +8,7 @@ use skep_engine::Error;
 use skep_stack::converge::Sent;
 use skep_stack::jobs;
 use skep_stack::ledger::fingerprint;
+use skep_stack::login::Logins;
 use tokio::time::sleep;
 
 use super::Manager;
@@ -78,6 +79,17 @@ impl Manager {
                 Ok(stored) => _ = watch.follow(stored, Sent::NewTasks),
                 Err(error) => watch.fail(service.name(), error),
             }
+        }
+        watch.finish().await
+    }
+
+    /// Waits until these services run or have failed, without a change. One that lacks its image gets today's login. Returns
+    /// whether all run.
+    pub async fn await_start(&self, services: &[&Service], logins: &Logins, waiting: Waiting<'_>) -> bool {
+        let mut watch = Watch::new(self, waiting).with_logins(Some(logins));
+        for service in services {
+            watch.announce(service.name());
+            watch.follow((*service).clone(), Sent::Nothing);
         }
         watch.finish().await
     }

@@ -1,0 +1,21 @@
+//! Waits for the first tasks of the nodes that have joined. The swarm may have an old login for their images.
+
+use skep_exec::apply::stack::{START_LIMIT, Waiting};
+use skep_stack::login::Logins;
+use skep_stack::recovery::starting_on;
+
+use crate::run::connections::Connections;
+use crate::run::manager;
+
+/// Returns whether they run. Sends no request if no node has joined.
+pub(super) async fn await_all(connections: Connections<'_>) -> bool {
+    let Connections { run, fleet, .. } = connections;
+    if fleet.joined.is_empty() {
+        return true;
+    }
+    // The check of the new members has reported a swarm that cannot be read.
+    let Some(manager) = manager::of(run, fleet) else { return true };
+    let Ok(swarm) = manager.task_snapshot().await else { return true };
+    let waiting = Waiting { limit: START_LIMIT, sink: &run.sink, stop: &run.stop };
+    manager.await_start(&starting_on(&fleet.joined, &swarm), &Logins::of_environment(), waiting).await
+}
