@@ -90,6 +90,12 @@ impl Difference {
         })
     }
 
+    /// The same if all these paths end at the only manager. It has no suspect, because only the restart of a worker helps.
+    pub fn of_lost_manager(blocked: &BTreeSet<Path>, only_manager: &NodeName) -> Option<Self> {
+        let (worker, finding) = overlay::manager_is_lost(blocked, only_manager)?;
+        Some(Self { cut_off: Some(worker), ..finding.into() })
+    }
+
     /// The nodes at which all blocked paths end.
     pub fn suspects(&self) -> &[NodeName] {
         &self.suspects

@@ -33,6 +33,8 @@ pub(super) struct Baseline {
     untried: Mutex<BTreeSet<NodeName>>,
     /// The paths on which no packets passed before the plan.
     blocked_before: Mutex<BTreeSet<Path>>,
+    /// Set while the workers do not look for their only manager. This stops no plan, because the next restart of a worker ends it.
+    lost_manager: Mutex<Option<Difference>>,
     pub(super) sightings: Sightings,
 }
 
@@ -45,6 +47,7 @@ impl Baseline {
     pub(super) fn note(&self, Step { node, action }: &Step) {
         if restarts_engine(action) {
             locked(&self.restarted).insert(node.clone());
+            *locked(&self.lost_manager) = None;
         }
         // New managers follow `docker swarm init --force-new-cluster`, which cuts its node off.
         let is_new = |action: &SwarmAction| action.makes_a_member() || action.adds_manager();
@@ -140,7 +143,8 @@ impl Executor<'_> {
         }
         let Some((_, last)) = self.plan.steps().last() else { return Vec::new() };
         self.baseline.expect_all_paths();
-        let differences = Box::pin(self.compare(&last.node, Moment::AllAreBack)).await;
+        let mut differences = Box::pin(self.compare(&last.node, Moment::AllAreBack)).await;
+        differences.extend(locked(&self.baseline.lost_manager).take());
         if differences.is_empty() && self.stop.is_asked() {
             return vec![unknown("the run was stopped")];
         }
@@ -206,15 +210,15 @@ impl Executor<'_> {
         let managers = Vec::from_iter(names(members.iter().filter(|member| member.is_manager())));
         if let [only] = &managers[..]
             && senders.contains(only)
-            && let Some(finding) = overlay::manager_is_lost(&blocked, only)
+            && let Some(difference) = Difference::of_lost_manager(&blocked, only)
         {
-            // It has no suspect, because another restart of that manager would not help.
-            return Some(finding.into());
+            *locked(&self.baseline.lost_manager) = Some(difference);
+            return None;
         }
         Difference::of_overlay(&blocked, &senders)
     }
 
-    async fn members(&self, node: &NodeName) -> Result<Vec<Member>, Fault> {
+    pub(super) async fn members(&self, node: &NodeName) -> Result<Vec<Member>, Fault> {
         let read = async |again| Ok(self.stack_manager(node, again).await?.api().members().await?);
         self.through(node, read).await
     }

@@ -76,11 +76,11 @@ pub fn blocked(paths: &BTreeSet<Path>) -> Option<Finding> {
     Some(Finding::new(&[], message, help))
 }
 
-/// The error if all blocked paths end at the only manager. None if they do not.
+/// The worker that has to restart if all blocked paths end at the only manager, and the error. None if they do not.
 ///
 /// An engine that starts looks for the other managers, so the only one finds no node. Workers look for it only if they miss all
 /// managers that they have known at their own start, and a former manager may be among those.
-pub fn manager_is_lost(paths: &BTreeSet<Path>, only_manager: &NodeName) -> Option<Finding> {
+pub fn manager_is_lost(paths: &BTreeSet<Path>, only_manager: &NodeName) -> Option<(NodeName, Finding)> {
     if common_ends(paths) != [only_manager] {
         return None;
     }
@@ -89,7 +89,7 @@ pub fn manager_is_lost(paths: &BTreeSet<Path>, only_manager: &NodeName) -> Optio
         "`skep audit` tries the ports and the routes; if they work, the workers no longer look for their only manager, and \
          `skep node reboot {worker}` helps"
     );
-    Some(Finding::new(&[], blocked(paths)?.message, help))
+    Some((worker.clone(), Finding::new(&[], blocked(paths)?.message, help)))
 }
 
 #[cfg(test)]
@@ -113,9 +113,9 @@ mod tests {
     #[test]
     fn a_worker_restarts_if_the_only_manager_is_lost() {
         let paths = ["n2", "n3"].map(|worker| Path::between(&"n1".into(), &worker.into())).into();
-        assert!(
-            manager_is_lost(&paths, &"n1".into()).unwrap().help().ends_with("`skep node reboot n2` helps")
-        );
+        let (worker, finding) = manager_is_lost(&paths, &"n1".into()).unwrap();
+        assert_eq!(worker, "n2".into());
+        assert!(finding.help().ends_with("`skep node reboot n2` helps"));
         assert_eq!(manager_is_lost(&paths, &"n2".into()), None);
     }
 

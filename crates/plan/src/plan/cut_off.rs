@@ -21,10 +21,10 @@ pub fn restart_originals(view: &ClusterView<'_>, repairs: &Plan) -> Plan {
     })
 }
 
-/// The plan for nodes that no packet of an overlay network reaches, as after `docker swarm init --force-new-cluster`.
+/// The plan for nodes that have lost others in the overlay networks, as after `docker swarm init --force-new-cluster`.
 pub fn restart_cut_off(view: &ClusterView<'_>, nodes: &BTreeSet<NodeName>) -> Plan {
     restart(view, nodes, |node| {
-        format!("packets of overlay networks do not reach {node}, although its ports are open")
+        format!("packets of overlay networks do not reach {node} from all nodes, although its ports are open")
     })
 }
 
