@@ -305,7 +305,7 @@ impl Executor<'_> {
         let mut done = Done::default();
         match action {
             Action::Change(Change::Reboot(change)) => done.receipt = Some(self.reboot(node, change).await?),
-            Action::Change(change) if engine_comes_back(change) => {
+            Action::Change(change) if engine_comes_back(change) && !self.awaits_rejoin(node).await => {
                 let member = self.swarm.before_restart(node).await;
                 done.receipt = self.change(node, change).await?;
                 self.await_member(node, member.as_deref()).await?;

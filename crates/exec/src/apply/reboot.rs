@@ -35,7 +35,9 @@ impl Executor<'_> {
         self.await_reboot(session, &change.boot_id).await?;
         if change.engine {
             self.swarm.await_engine(node).await;
-            self.await_rebooted_member(node, member.as_deref()).await?;
+            if !self.awaits_rejoin(node).await {
+                self.await_rebooted_member(node, member.as_deref()).await?;
+            }
         }
         Ok(Receipt::Reboot(change.clone()))
     }

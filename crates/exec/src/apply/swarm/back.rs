@@ -4,8 +4,10 @@ use std::time::Instant;
 
 use skep_agent::facts::SwarmState;
 use skep_agent::host::Fault;
+use skep_docker::Member;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::waits;
+use skep_plan::plan::swarm::SwarmAction;
 use tokio::time::sleep;
 
 use super::{PAUSE, StepError, SwarmExecutor};
@@ -19,6 +21,17 @@ impl Executor<'_> {
         id: Option<&str>,
     ) -> Result<(), Fault> {
         self.through(node, async |again| self.swarm.await_back(node, id, again).await).await
+    }
+
+    /// Whether a node is cut off from the swarm until this plan lets it join again. No restart brings it back before.
+    pub(in crate::apply) async fn awaits_rejoin(&self, node: &NodeName) -> bool {
+        let old_id = self.plan.swarm_actions().find_map(|(own, action)| match action {
+            SwarmAction::Rejoin { node_id, .. } if own == node => Some(node_id),
+            _ => None,
+        });
+        let Some(old_id) = old_id else { return false };
+        let works = |member: &Member| member.id() == old_id && !member.is_down();
+        Box::pin(self.members(node)).await.is_ok_and(|members| !members.iter().any(works))
     }
 }
 
