@@ -1,6 +1,7 @@
 //! The rules that a command which has succeeded is in effect, and that its warnings have come true.
 
 use std::fs;
+use std::time::Instant;
 
 use super::home::Home;
 use crate::checker::view::{Container, View};
@@ -10,6 +11,8 @@ use crate::support::lasting;
 const DAEMONS: [&str; 4] = ["dockerd", "containerd", "keepalived", "skep"];
 /// These start engines, or let them join.
 const ABOUT_NODES: [&str; 6] = ["up", "start", "node reboot", "node add", "node replace", "swarm restore"];
+/// An engine looks for lost ones once a minute.
+const SECONDS_FOR_GOSSIP: u64 = 130;
 
 impl Home<'_> {
     pub(super) fn not_in_effect(&self, command: &str, view: &View) -> Option<Broken> {
@@ -18,6 +21,23 @@ impl Home<'_> {
         }
         let wrong = old_program(view).or_else(|| lasting(30, || self.parted_tasks(&self.machines.view())))?;
         Some(Rule::Effect.broken(format!("has returned 0, but {wrong}")))
+    }
+
+    /// Does something after which the engines must find each other again, and gives them the time for that.
+    pub(super) fn with_time_for_the_overlay(&mut self, action: impl FnOnce(&mut Self)) {
+        let was_whole = self.parted_tasks(&self.machines.view()).is_none();
+        action(self);
+        if was_whole {
+            self.calm();
+            let began = Instant::now();
+            let parted = lasting(SECONDS_FOR_GOSSIP, || self.parted_tasks(&self.machines.view()));
+            self.log(&format!(
+                "waited {:.1?} for the overlay: {}",
+                began.elapsed(),
+                parted.as_deref().unwrap_or("whole")
+            ));
+            self.stopwatch.waiting += began.elapsed();
+        }
     }
 
     /// One task on each member asks that of the next member, in the stack's network.

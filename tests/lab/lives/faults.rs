@@ -141,7 +141,7 @@ fn some_boards(home: &Home, random: &mut Random) -> Option<Vec<&'static str>> {
 pub(super) fn reboot(home: &mut Home, random: &mut Random) -> Option<()> {
     let boards = some_boards(home, random)?;
     announce(home, &format!("power cut of {boards:?}"));
-    home.machines.reboot(&boards);
+    home.with_time_for_the_overlay(|home| home.machines.reboot(&boards));
     Some(())
 }
 

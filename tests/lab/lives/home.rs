@@ -133,9 +133,6 @@ impl<'m> Home<'m> {
             home.last_members.clear();
             return home;
         }
-        if has(Feature::Serve) {
-            home.serve_now("");
-        }
         home.check();
         if has(Feature::Backup) && !life.seed.is_multiple_of(3) {
             home.skep("volume backup");
@@ -200,14 +197,18 @@ impl<'m> Home<'m> {
         }
         let lost = others::lost(&planted, &self.machines.view(), &run.stdout);
         self.report_of(command, lost);
+        self.hear_of_data(command, &run);
+        self.judge(command, &run, (&before, &inventory), disturbance);
         // A manager with a new card has a new deploy key.
         if self.features.contains(&Feature::Serve)
             && [&run.stdout, &run.stderr].iter().any(|it| it.contains("ssh-ed25519"))
         {
             self.register_deploy_key();
+            // Otherwise `serve` would try again by itself, in the middle of a later command.
+            if !command.starts_with("serve") {
+                self.serve_now("");
+            }
         }
-        self.hear_of_data(command, &run);
-        self.judge(command, &run, (&before, &inventory), disturbance);
         run
     }
 
