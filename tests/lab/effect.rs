@@ -29,6 +29,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),
         ("a_worker_restarts_if_former_managers_lose_the_only_one", networks::after_demotions),
         ("an_engine_that_stays_out_of_the_overlay_restarts_once_more", networks::lost_after_a_restart),
+        ("a_start_is_not_done_before_the_overlay_carries_packets", networks::after_a_shutdown),
         ("a_vpn_that_is_down_is_not_a_new_address", networks::vpn),
         ("a_change_to_ipv6_names_the_restart_of_tasks", networks::other_family),
         ("tasks_have_the_placed_files_of_their_nodes", placed::run),

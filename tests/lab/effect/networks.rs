@@ -1,6 +1,6 @@
 //! Addresses with which a swarm looks healthy, or broken, and is not.
 
-use super::{NODES, overlay_passes, printed};
+use super::{NODES, overlay_passes, printed, swarm};
 use crate::support::{Bench, confirmed as skep, lasting};
 
 pub(super) fn second_address() {
@@ -43,7 +43,7 @@ pub(super) fn vpn() {
 }
 
 pub(super) fn other_family() {
-    let bench = &super::swarm("effect-family", 1);
+    let bench = &swarm("effect-family", 1);
     bench.on("n1", "ip address add fd00:5e::1/64 dev host0 nodad");
     bench.inventory(&[("n1", "manager, advertise: 'fd00:5e::1'")], "");
     skep(bench, "up").exits(0).prints("n1 changes between IPv4 and IPv6").prints("skep stack restart");
@@ -91,4 +91,18 @@ pub(super) fn after_demotions() {
         .prints("the engine of n2 restarts in this plan")
         .never("once more");
     assert!(overlay_passes(bench, "n1", "n2") && overlay_passes(bench, "n1", "n3"));
+}
+
+/// The engines find each other some time after their boot. The firewall rule makes that time longer than a start takes.
+pub(super) fn after_a_shutdown() {
+    let bench = &swarm("effect-start", 2);
+    skep(bench, "shutdown").exits(0);
+    for node in ["n1", "n2"] {
+        bench.lab().stop_node(node).unwrap();
+        bench.lab().start_node(node).unwrap();
+    }
+    let rule = "INPUT -p udp --dport 4789 -j DROP";
+    bench.on("n2", &format!("iptables -I {rule}; systemd-run -q sh -c 'sleep 60; iptables -D {rule}'"));
+    skep(bench, "start").exits(0);
+    assert!(overlay_passes(bench, "n1", "n2"));
 }

@@ -1,6 +1,7 @@
 //! Compares what runs with what a plan of hosts has promised: after each drain, after the turn of each node, and at its end.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 
 use skep_agent::host::Fault;
@@ -31,6 +32,8 @@ pub(super) struct Baseline {
     restarted: Mutex<BTreeSet<NodeName>>,
     /// The nodes whose packets have to be tried, because they have joined or restarted since the last comparison.
     untried: Mutex<BTreeSet<NodeName>>,
+    /// Whether the plan has ended a shutdown, so that all engines may have just started.
+    has_resumed: AtomicBool,
     /// The paths on which no packets passed before the plan.
     blocked_before: Mutex<BTreeSet<Path>>,
     /// Set while the workers do not look for their only manager. This stops no plan, because the next restart of a worker ends it.
@@ -52,6 +55,10 @@ impl Baseline {
         // New managers follow `docker swarm init --force-new-cluster`, which cuts its node off.
         let is_new = |action: &SwarmAction| action.makes_a_member() || action.adds_manager();
         if restarts_engine(action) || action.of_swarm().is_some_and(is_new) {
+            locked(&self.untried).insert(node.clone());
+        }
+        if matches!(action, Action::Swarm(SwarmAction::ResumeTasks { .. })) {
+            self.has_resumed.store(true, Ordering::Relaxed);
             locked(&self.untried).insert(node.clone());
         }
         // A purged node has left the swarm, and a question would send the agent there again.
@@ -201,7 +208,8 @@ impl Executor<'_> {
             return None;
         }
         let known = locked(&self.baseline.blocked_before).clone();
-        let has_restarted = !locked(&self.baseline.restarted).is_disjoint(&senders);
+        let has_restarted = self.baseline.has_resumed.load(Ordering::Relaxed)
+            || !locked(&self.baseline.restarted).is_disjoint(&senders);
         if has_restarted {
             self.reporter(node)(Progress::text("waiting until overlay networks carry packets again"));
         }
