@@ -296,7 +296,7 @@ impl Worker<'_> {
             )
             .help(format!("if the inventory has it as {node} again, run `skep up`")));
         }
-        self.restic.run(&["unlock"]).map(drop)
+        self.restic.unlock()
     }
 
     /// A target that is away must not keep a node from joining or leaving.

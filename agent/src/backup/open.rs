@@ -83,6 +83,7 @@ fn opened(restic: &Restic<'_>, known: &[State]) -> Result<State, Fault> {
     let state = State { version: State::VERSION, repository, target, is_on_node, machine, ..state };
     let state = State { is_lost: false, is_replaced: false, ..state };
     if existed && !is_unchanged {
+        restic.unlock()?;
         restic.store_as(&state, &Owner::claim(&snapshots, &restic.machine))?;
         restic.store_as(&state, STATE_TAG)?;
     }
@@ -98,6 +99,7 @@ fn under_new_name(restic: &Restic<'_>, own: &State, then: &str, stored: State) -
     let own = own.clone().with_all_backups(snapshots.as_deref().unwrap_or_default());
     let was_removed = snapshots.as_ref().is_some_and(|all| !Owner::allows(all, &restic.machine));
     if snapshots.is_some() && !was_removed {
+        earlier.unlock()?;
         earlier.store_as(&own.left(), STATE_TAG)?;
     }
     let renamed = own.renamed(then, &restic.settings.node);

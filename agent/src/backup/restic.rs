@@ -307,9 +307,14 @@ impl<'h> Restic<'h> {
         Err(fault)
     }
 
+    /// Removes the locks that killed runs of this node have left, as at a reboot.
+    pub(super) fn unlock(&self) -> Result<(), Fault> {
+        self.run(&["unlock"]).map(drop)
+    }
+
     /// Removes snapshots. Before 0.17, a restic that was ended at its limit leaves a lock, which would prevent that.
     pub(super) fn forget(&self, ids: &[String]) -> Result<(), Fault> {
-        self.run(&["unlock"])?;
+        self.unlock()?;
         ids.chunks(200).try_for_each(|ids| {
             self.run(&["forget"].into_iter().chain(ids.iter().map(|id| &**id)).collect::<Vec<_>>()).map(drop)
         })

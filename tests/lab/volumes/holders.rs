@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use super::skep;
 use super::standby::{HELD, NODES, copied, lab, sections, write_page};
 use super::store::{RESTIC, flash_again, shows, switch_off, switch_on};
+use super::{NAS, skep};
 use crate::addresses::power_cut;
 use crate::support::{Bench, Run};
 
@@ -75,6 +75,21 @@ pub(super) fn small_folder() {
     assert_eq!(bench.on("n1", "du -sm /srv/small | cut -f1"), "1\n");
     bench.on("n1", "head -c 92M /dev/zero >/srv/small/other");
     skep(bench, "volume backup web_db").exits(1).says("of which 10 MiB must stay");
+}
+
+/// No backup has run since a reboot has killed restic, so its lock is still there.
+pub(super) fn old_lock() {
+    let bench = &with_a_backup("old-lock");
+    bench.on("n2", &format!("systemd-run -qu locker sh -c 'sleep 600 | {RESTIC} n2 key passwd'"));
+    bench.settles_to("n4", &format!("ls {HELD}/n2/locks | wc -l"), "1");
+    bench.on("n2", "systemctl kill -s KILL locker");
+
+    let key = bench.lab().key();
+    let nas = format!("to: 'sftp:root@{}:/srv/backup', credentials: {}", bench.address(NAS), key.display());
+    bench.inventory(&NODES, &sections(bench, &nas));
+    skep(bench, "up").exits(0);
+    up_with(bench, "").exits(0);
+    assert_eq!(bench.on("n4", &format!("ls {HELD}/n2/locks")), "");
 }
 
 pub(super) fn blank_holder() {
