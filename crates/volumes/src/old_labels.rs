@@ -73,7 +73,14 @@ fn only_copy(catalog: &Catalog, volume: &str) -> Option<NodeName> {
 /// For a node that is off, its last backup says so.
 fn has_data(catalog: &Catalog, node: &NodeName, volume: &str) -> bool {
     let is_off = !catalog.volumes.contains_key(node);
-    catalog.copies(volume).contains(node) && (is_off || catalog.has_files(node, volume))
+    let lacks_no_files = catalog.has_files(node, volume) || is_meant_to_be_empty(catalog, node, volume);
+    catalog.copies(volume).contains(node) && (is_off || lacks_no_files)
+}
+
+/// Whether the user has started a volume empty, or a restore would bring no files either.
+fn is_meant_to_be_empty(catalog: &Catalog, node: &NodeName, volume: &str) -> bool {
+    catalog.entry(node, volume).is_some_and(|entry| entry.is_new)
+        || catalog.newest_backup(volume).is_some_and(|(_, backup)| backup.files == 0)
 }
 
 /// Whether a member answers, and lacks data that matter.

@@ -35,6 +35,21 @@ fn a_machine_without_the_files_loses_the_label() {
 }
 
 #[test]
+fn an_empty_volume_keeps_its_label_if_it_lacks_no_files() {
+    let with_entry = |files_in_backup, is_new| {
+        let mut catalog = restored().has("n1", "data").backup("n1", "data", Presence::Here);
+        catalog.measures.insert(("n1".into(), "data".into()), Default::default());
+        let entry = catalog.states.get_mut(&"n1".into()).unwrap().entry("data");
+        entry.backup.as_mut().unwrap().files = files_in_backup;
+        entry.is_new = is_new;
+        corrected(&catalog)
+    };
+    assert_eq!(with_entry(3, false), "n1=lost");
+    assert_eq!(with_entry(3, true), "", "the user has started it empty");
+    assert_eq!(with_entry(0, false), "", "a restore would bring nothing");
+}
+
+#[test]
 fn right_labels_stay() {
     assert_eq!(corrected(&restored().has("n1", "data").backup("n1", "data", Presence::Restored)), "");
     assert_eq!(corrected(&restored().backup("n1", "data", Presence::Here).off("n1")), "");
