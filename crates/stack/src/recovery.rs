@@ -41,6 +41,8 @@ pub fn recovery(
     match each.last().copied().unwrap_or(Recovery::Runs) {
         // A drain during an update stops that update, and then nothing replaces its tasks.
         Recovery::Runs if all.is_updating() && all.may_give_up() => Recovery::Underway,
+        // An update takes the replicas in turn, and may come to the stalled one last.
+        Recovery::Stalled if all.is_updating() => Recovery::Underway,
         // A forced update would also replace the tasks of the old version, which may be the only good ones.
         Recovery::Stalled | Recovery::LacksImage if all.old() > 0 => Recovery::Failing,
         worst => worst,

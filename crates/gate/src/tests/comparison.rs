@@ -102,6 +102,21 @@ fn a_task_without_a_successor_is_cured_once() {
 }
 
 #[test]
+fn an_update_gets_the_time_to_reach_a_replica_without_a_task() {
+    let template = json!({"RestartPolicy": {"Condition": "none"}});
+    let expected =
+        Expectations { fates: [("web".to_owned(), Fate::Replaced)].into(), ..Expectations::default() };
+    let promises = expected.promises(&swarm(&template, &[task(1, "n2", "running running")]));
+    let mut after = swarm(&template, &[task(1, "n2", "shutdown shutdown")]);
+    after.services[0].edit(|json| json["UpdateStatus"] = json!({"State": "updating"}));
+    let restarted = BTreeSet::new();
+    let mut comparison = Comparison::new(&promises, Moment::AllAreBack, &restarted);
+    for second in [0, 2, 60, 300] {
+        assert_eq!(comparison.judge(&after, Duration::from_secs(second)), Next::Wait(vec!["web".to_owned()]));
+    }
+}
+
+#[test]
 fn a_service_that_the_plan_has_not_named_is_only_reported() {
     let never = json!({"RestartPolicy": {"Condition": "none"}});
     let story = story(Fate::Untouched, &never, &[], &[task(1, "n2", "shutdown failed boom")]);
