@@ -191,7 +191,7 @@ fn floating(view: &ClusterView<'_>, swarm: Option<&SwarmSnapshot>) -> Option<Pro
     let awaits_deployment = |port: u16| {
         swarm.is_some_and(|swarm| {
             let mut ports = swarm.services.iter().flat_map(|service| service.spec().ports());
-            ports.all(|own| own.number != u64::from(port)) && missing_stacks(view, swarm).next().is_some()
+            ports.all(|own| own.number != u64::from(port)) && !view.inventory.stacks.is_empty()
         })
     };
     let all = skep_plan::cluster::floating::findings_with(view, &awaits_deployment).into_iter();

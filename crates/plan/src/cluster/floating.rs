@@ -36,7 +36,7 @@ pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
     findings_with(view, &|_| false)
 }
 
-/// `awaits_deployment` says whether no service publishes a port, while a stack of the inventory is missing in the swarm.
+/// `awaits_deployment` says whether no service publishes a port, while the inventory has stacks.
 pub fn findings_with(view: &ClusterView<'_>, awaits_deployment: &dyn Fn(u16) -> bool) -> Vec<Finding> {
     let refusals = view.hosts.iter().filter_map(|(node, host)| {
         let cause = host.facts.surroundings.floating.refusal.as_ref()?;
@@ -87,7 +87,8 @@ fn finding(
             "all of its nodes are drained: run `skep node activate` for one".to_owned()
         }
         _ if awaits_deployment(socket.port()) => format!(
-            "no service publishes port {}: `skep up` deploys the stacks of the inventory that do not run",
+            "no service publishes port {}: `skep up` deploys what is missing of the inventory's stacks; if another program \
+             has that port, check that it runs",
             socket.port()
         ),
         _ => format!(
