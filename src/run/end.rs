@@ -129,6 +129,8 @@ fn next_steps(command: &Command, words: &str, exit_code: u8, nodes: &[NodeSummar
         }
         // Its findings name the next commands. Running it again changes nothing.
         _ if *command == Command::Status => Vec::new(),
+        // Nobody should switch nodes on to shut them down.
+        exit::UNREACHABLE if *command == Command::Shutdown && left.len() == nodes.len() => Vec::new(),
         // A hook on this computer runs for all nodes. If it fails, the command has to run for all of them again.
         exit::FAILED if left.contains(&CONTROLLER) => vec![typed],
         exit::FAILED | exit::UNREACHABLE
@@ -186,6 +188,12 @@ mod tests {
         assert!(next(Command::Status, "").is_empty());
         assert!(next_steps(&Command::Status, "", exit::UNREACHABLE, &nodes).is_empty());
         assert_eq!(next(Command::Shutdown, ""), ["shutdown"]);
+    }
+
+    #[test]
+    fn a_shutdown_that_has_reached_no_node_is_not_proposed_again() {
+        let nodes = nodes(&[("n1", Outcome::Unreachable { fault: Fault::new("n1", "off") })]);
+        assert!(next_steps(&Command::Shutdown, "", exit::UNREACHABLE, &nodes).is_empty());
     }
 
     #[test]

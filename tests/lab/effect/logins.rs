@@ -50,7 +50,9 @@ pub(super) fn new_node() {
     let bench = &Bench::with_registry("login-join", 3, None);
     deploy_with_old_login(bench, "mode: global");
     let old_task = bench.on("n2", "docker ps -q");
-    skep_as(bench, "po", &format!("node add root@{} --name n3", bench.address("n3"))).exits(0);
+    skep_as(bench, "po", &format!("node add root@{} --name n3", bench.address("n3")))
+        .exits(0)
+        .says("today's login");
     assert_eq!(running(bench, "n3"), "web_app");
     assert_eq!(bench.on("n2", "docker ps -q"), old_task);
 }

@@ -42,7 +42,8 @@ pub(super) fn compared(
     };
     let (with, without) = (only(&own, &other), only(&other, &own));
     let (first, second) = match (with.is_empty(), without.is_empty()) {
-        (true, true) => (", except for hidden values", None),
+        (true, true) if hides_values(change) => (", except for hidden values", None),
+        (true, true) => ("", None),
         (true, false) => (", but without", None),
         (false, true) => (", and also", None),
         (false, false) => (", but with", Some("in place of")),
@@ -50,6 +51,10 @@ pub(super) fn compared(
     let mut lines = vec![surface.paint(Tone::Dim, &format!("as on {node}{first}"))];
     lines.extend(with.into_iter().chain(second.map(|words| surface.paint(Tone::Dim, words))).chain(without));
     (!surface.verbose && lines.len() < own.len().min(MOST)).then_some(lines)
+}
+
+fn hides_values(change: &TextChange) -> bool {
+    [&change.before, &change.after].into_iter().flatten().any(|text| masked_output(text) != *text)
 }
 
 fn heading(change: &TextChange, title: &str) -> Option<String> {
@@ -117,6 +122,16 @@ mod tests {
 
     fn show(change: &TextChange, title: &str) -> String {
         lines(change, title, &[], &Surface::PLAIN).join("\n")
+    }
+
+    #[test]
+    fn hidden_values_are_only_named_if_there_are_some() {
+        let short = |own: &str, other: &str| {
+            let [own, other] = [own, other].map(|text| change(Some("a\n"), Some(text)));
+            compared(&own, "n1", &other, &Surface::PLAIN).unwrap()
+        };
+        assert_eq!(short("b\n", "b\n"), ["as on n1"]);
+        assert_eq!(short("password=one\n", "password=two\n"), ["as on n1, except for hidden values"]);
     }
 
     #[test]

@@ -51,6 +51,7 @@ struct Followed {
     reported: Option<Progress>,
     /// The swarm keeps the login of a service's last update, and this run has sent none.
     may_have_old_login: bool,
+    has_got_login: bool,
 }
 
 impl<'a> Watch<'a> {
@@ -80,6 +81,7 @@ impl<'a> Watch<'a> {
             begun: Instant::now(),
             reported: None,
             may_have_old_login: sent == Sent::Nothing,
+            has_got_login: false,
         });
         &mut self.followed[at].watcher
     }
@@ -149,6 +151,10 @@ impl<'a> Watch<'a> {
             return self.followed.push(one);
         }
         match one.watcher.look(service, swarm, one.begun.elapsed()) {
+            State::Done(how) if one.has_got_login => {
+                let how = format!("{how}, after skep has sent today's login of its registry");
+                self.done(service.name(), how, one.begun.elapsed())
+            }
             State::Done(how) => self.done(service.name(), how, one.begun.elapsed()),
             State::Failed { cause, task: None } => self.fail(service.name(), cause),
             State::Failed { cause, task: Some(task) } => {
@@ -181,6 +187,7 @@ impl<'a> Watch<'a> {
             one.watcher = ServiceWatcher::new(stored.spec().clone(), Sent::Nothing);
             one.watcher.must_finish = must_finish;
             one.service = stored;
+            one.has_got_login = true;
         }
         one
     }
