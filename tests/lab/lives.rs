@@ -97,22 +97,25 @@ const RARE: &str = "2 trixie 3 3 Backup Floating Firewall Disk
     heal 0
     blank 7";
 
-const SERVED: &str = "4 trixie 3 3 Backup Serve Shapes Holders Project
+const SERVED: &str = "4 trixie 3 3 Backup Serve Floating Shapes Holders Project
     project 1
     job 1
     go-back 1
     shape 3
     lost 1
     heal 0      # the node may reject the one task that a restart policy allows
-    up 0";
+    up 0
+    stack-rm 0
+    job 1       # so the stack exists, without the service of the floating address
+    advice 0";
 
 /// New machines need images, and the swarm has an old login for them. The holders must learn their keys.
-const NEW_LOGIN: &str = "5 trixie 3 1 Backup Floating Holders
+const NEW_LOGIN: &str = "5 trixie 3 1 Backup Floating Folder Holders
     login 1
     purge 1
     add 1
     replace 1
-    total-loss 1";
+    total-loss 1   # with all backups, so the folder has to start empty";
 
 /// Where runs keep the pairs that they have seen, and the scripts and logs of their lives.
 fn folder() -> PathBuf {
