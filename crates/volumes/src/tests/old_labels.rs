@@ -39,7 +39,7 @@ fn an_empty_volume_keeps_its_label_if_it_lacks_no_files() {
     let with_entry = |files_in_backup, is_new| {
         let mut catalog = restored().has("n1", "data").backup("n1", "data", Presence::Here);
         catalog.measures.insert(("n1".into(), "data".into()), Default::default());
-        let entry = catalog.states.get_mut(&"n1".into()).unwrap().entry("data");
+        let entry = catalog.states.get_mut(&"n1".into()).unwrap().volumes.get_mut("data").unwrap();
         entry.backup.as_mut().unwrap().files = files_in_backup;
         entry.is_new = is_new;
         corrected(&catalog)
