@@ -12,9 +12,10 @@ use crate::run::{execute, gate, probes};
 pub(super) async fn cure(flow: &mut Workflow<'_>) {
     let nodes = flow.differences.iter().filter_map(Difference::cut_off);
     let nodes: BTreeSet<_> = nodes.filter(|node| flow.run.choices.includes(node)).cloned().collect();
-    if nodes.is_empty() || !flow.is_well() {
+    if nodes.is_empty() || !flow.is_well() || flow.has_tried_restart {
         return;
     }
+    flow.has_tried_restart = true;
     flow.look_again().await;
     let view = flow.view();
     let reach = probes::reach::drive_newcomers(&view, &flow.fleet.sessions, &nodes).await;

@@ -18,7 +18,7 @@ use crate::run::image::{ensure, pull};
 use crate::run::options::Common;
 use crate::run::volume::ages;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{cut_off, exit, gate, manager, placed, restoring};
+use crate::run::{exit, gate, manager, placed, restoring};
 
 /// Runs a command that has one plan and nothing else.
 pub(crate) async fn one_plan(
@@ -54,7 +54,6 @@ pub(crate) async fn if_agreed(
 ) -> bool {
     if let Some(plan) = propose(flow, question, plan).await {
         steps(flow, &plan).await;
-        Box::pin(cut_off::cure(flow)).await;
     }
     flow.is_well()
 }

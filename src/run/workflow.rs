@@ -20,7 +20,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::manager;
 use crate::run::options::Common;
-use crate::run::{Fleet, Run, ask, exit, outcome, own_texts};
+use crate::run::{Fleet, Run, ask, cut_off, exit, outcome, own_texts};
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";
@@ -34,6 +34,8 @@ pub(crate) struct Workflow<'a> {
     pub(crate) findings: Vec<Finding>,
     /// What was not as its plan had promised. A later plan may end that.
     pub(crate) differences: Vec<Difference>,
+    /// Whether the run has tried to bring a node back into the overlay networks. It does that once.
+    pub(crate) has_tried_restart: bool,
     /// The IDs of the tasks whose placed files the run has changed.
     pub(crate) stale_tasks: BTreeSet<String>,
     /// The exit code. None while it follows from the steps and the findings.
@@ -57,6 +59,7 @@ impl<'a> Workflow<'a> {
             accounts: Accounts::new(),
             findings: Vec::new(),
             differences: Vec::new(),
+            has_tried_restart: false,
             stale_tasks: BTreeSet::new(),
             code: None,
             access: Access::default(),
@@ -202,12 +205,14 @@ impl<'a> Workflow<'a> {
 
     /// Ends the run, and returns the exit code. It does not matter if other nodes are off.
     pub(crate) async fn end(mut self) -> u8 {
+        Box::pin(cut_off::cure(&mut self)).await;
         self.code = self.code.or(self.is_well().then_some(exit::OK));
         self.end_for_all().await
     }
 
     /// Ends a run that is about all nodes. If some were not reached, the exit code says so.
     pub(crate) async fn end_for_all(mut self) -> u8 {
+        Box::pin(cut_off::cure(&mut self)).await;
         let differences = std::mem::take(&mut self.differences);
         let differences = Box::pin(outcome::remaining(self.connections(), differences)).await;
         let code = self.run.finish_with(&self.result(), differences);

@@ -80,16 +80,23 @@ pub(super) fn lost_after_a_restart() {
 }
 
 /// The workers have started as managers, so each is content with the other one.
-pub(super) fn after_demotions() {
-    let bench = &Bench::with_engine("effect-demoted", 3);
+pub(super) fn reboot_after_demotions() {
+    restart_after_demotions(&Bench::with_engine("effect-demoted", 3), "node reboot n1");
+}
+
+pub(super) fn backup_after_demotions() {
+    let bench = &Bench::with_engine("demoted-backup", 3);
+    let (file, key) = (bench.file("swarm.age"), bench.lab().key());
+    restart_after_demotions(bench, &format!("swarm backup -o {} -r {}.pub", file.display(), key.display()));
+}
+
+/// `command` restarts the engine of n1.
+fn restart_after_demotions(bench: &Bench, command: &str) {
     bench.inventory(&[("n1", "manager"), ("n2", "manager"), ("n3", "manager")], "");
     skep(bench, "up").exits(0);
     skep(bench, "node reboot n2 n3").exits(0);
     skep(bench, "node demote n2 n3").exits(0);
-    skep(bench, "node reboot n1")
-        .exits(0)
-        .prints("the engine of n2 restarts in this plan")
-        .never("once more");
+    skep(bench, command).exits(0).prints("the engine of n2 restarts in this plan").never("once more");
     assert!(overlay_passes(bench, "n1", "n2") && overlay_passes(bench, "n1", "n3"));
 }
 
