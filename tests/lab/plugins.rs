@@ -151,7 +151,11 @@ fn troubled_program() {
     shop.up(&shop.as_program(sum)).exits(0).prints("update the volume plugin shelf");
     // Engines know such a program only after its first use since their start.
     bench.on("n2", "systemctl restart docker");
-    bench.settles_to("n2", "docker info -f '{{join .Plugins.Volume \" \"}}' | grep -o shelf:*", "shelf");
+    bench.settles_to(
+        "n2",
+        "docker info -f '{{join .Plugins.Volume \" \"}}' | grep -o shelf:* || true",
+        "shelf",
+    );
 }
 
 fn updated() {
