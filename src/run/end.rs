@@ -129,7 +129,7 @@ fn next_steps(command: &Command, words: &str, exit_code: u8, nodes: &[NodeSummar
         }
         // Its findings name the next commands. Running it again changes nothing.
         _ if *command == Command::Status => Vec::new(),
-        // Nobody should switch nodes on to shut them down.
+        // All nodes may be off already.
         exit::UNREACHABLE if *command == Command::Shutdown && left.len() == nodes.len() => Vec::new(),
         // A hook on this computer runs for all nodes. If it fails, the command has to run for all of them again.
         exit::FAILED if left.contains(&CONTROLLER) => vec![typed],

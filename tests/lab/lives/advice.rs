@@ -72,13 +72,11 @@ impl Home<'_> {
         };
         let finding = report.lines().next().unwrap_or_default().to_owned();
         let (mut printed, mut gives_up) = (status.stdout.clone(), random.one_in(2));
-        // The errors of the last advised command count first. Hardware that is plugged in again is not one of the steps.
-        let (mut steps, mut own) = (0, Vec::new());
+        // The error of the last advised command counts first. Hardware that is plugged in again is not one of the steps.
+        let (mut steps, mut own) = (0, None::<String>);
         while steps < 3 {
-            let reports = if own.is_empty() { vec![report] } else { own.clone() };
-            let help = reports.join("\n");
-            let advised = Vec::from_iter(reports.iter().flat_map(|report| fixes(commands(report))));
-            let advised = Some(advised).filter(|all| !all.is_empty());
+            let help = own.clone().unwrap_or(report);
+            let advised = Some(fixes(commands(&help))).filter(|all| !all.is_empty());
             let is_about_hardware = advised.is_none() || !gives_up;
             let advised = advised.unwrap_or_else(|| fixes(next(&printed)));
             if is_about_hardware && faults::heal(self, random).is_some() {
@@ -86,17 +84,13 @@ impl Home<'_> {
             } else if help.contains("push it") && self.features.contains(&Feature::Serve) {
                 self.commit("");
                 self.serve_now("");
-                (steps, own) = (steps + 1, Vec::new());
+                (steps, own) = (steps + 1, None);
             } else if advised.is_empty() {
                 self.report(Some(Rule::Advice.broken(format!("no command helps against: {help}"))));
                 return None;
             } else {
                 let failed = advised.iter().map(|command| self.obey(command)).find(|run| run.code != 0);
-                own = failed
-                    .iter()
-                    .flat_map(errors)
-                    .filter(|error| !fixes(commands(error)).is_empty())
-                    .collect();
+                own = failed.iter().flat_map(errors).find(|error| !fixes(commands(error)).is_empty());
                 steps += 1;
             }
             let status = self.check();

@@ -162,3 +162,23 @@ pub(super) fn only_copy() {
     shows(bench, "n2", "web_db", "first");
     skep(bench, "status").exits(0);
 }
+
+/// Both commands are about one node, but the others must learn its key.
+pub(super) fn new_machines() {
+    let bench = &mut lab("new-machines", None);
+    bench.grow(5, true);
+    bench.inventory(&NODES[..2], &sections(bench, "to: nodes, holders: [n1, n2]"));
+    skep(bench, "up").exits(0);
+    skep(bench, &format!("node add root@{} --name n4", bench.address("n4"))).exits(0);
+    skep(bench, "plan --exit-code").exits(0);
+    up_with(bench, "holders: [n2, n4]").exits(0);
+    skep(bench, "volume backup web_db").exits(0);
+
+    switch_off(bench, "n4");
+    write_page(bench, "n2", "second");
+    skep(bench, &format!("node replace n4 root@{}", bench.address("n5")))
+        .exits(0)
+        .prints("its backups begin again");
+    assert_eq!(bench.on("n1", &copied("n2")), "second\n");
+    skep(bench, "plan --exit-code").exits(0);
+}
