@@ -64,9 +64,12 @@ fn cause_of_rollback(replicas: &Replicas<'_>) -> Option<String> {
     let is_cause = |task: &&Task| replicas.has_failed(task) && began.duration_since(task.since()) <= delay;
     // The swarm also goes back if a new task is stopped, as when its node is silent for a moment.
     let was_stopped = |task: &Task| service.update_began().is_some_and(|began| task.created() >= began);
-    match given_up.clone().find(is_cause) {
+    // The rollback itself cancels the starts that are under way.
+    match given_up.clone().filter(is_cause).find(|task| !task.error_has("context canceled")) {
         Some(task) => Some(cause(task)),
-        None => given_up.any(was_stopped).then(|| "a new task ended early".to_owned()),
+        None => given_up
+            .any(|task| is_cause(&task) || was_stopped(task))
+            .then(|| "a new task ended early".to_owned()),
     }
 }
 

@@ -302,6 +302,19 @@ fn a_rollback_keeps_its_cause_if_the_next_try_fails_in_its_clean_up() {
 }
 
 #[test]
+fn a_start_that_a_rollback_has_cancelled_is_not_its_cause() {
+    let new = |second| with(task(second, 1, "failed"), "Spec", json!({"ForceUpdate": 9}));
+    let status = json!({"State": "failed", "Err": "starting container failed: context canceled"});
+    let cancelled = with(new(901), "Status", status);
+    let why = |tasks: &[_]| {
+        let seen = swarm(1, "rollback_completed", &[tasks, &[task(910, 1, "running")]].concat());
+        crate::troubles::Troubles::of(&seen.services[0], &seen).rolled_back.map(|(_, why)| why)
+    };
+    assert_eq!(why(&[new(900), cancelled.clone()]).as_deref(), Some("non-zero exit (3)"));
+    assert_eq!(why(&[cancelled]).as_deref(), Some("a new task ended early"));
+}
+
+#[test]
 fn a_rollback_without_a_failure_is_seen_unless_somebody_asked_for_it() {
     let new = with(task(900, 1, "shutdown"), "Spec", json!({"ForceUpdate": 9}));
     for (began, why) in [(899, Some("a new task ended early")), (909, None)] {
