@@ -5,6 +5,7 @@ use skep_stack::login::Logins;
 use skep_stack::recovery::starting_on;
 
 use crate::run::connections::Connections;
+use crate::run::failure::Failure;
 use crate::run::manager;
 
 /// Returns whether they run. Sends no request if no node has joined.
@@ -13,9 +14,17 @@ pub(super) async fn await_all(connections: Connections<'_>) -> bool {
     if fleet.joined.is_empty() {
         return true;
     }
-    // The check of the new members has reported a swarm that cannot be read.
+    // The check of the new members has reported a swarm without a manager.
     let Some(manager) = manager::of(run, fleet) else { return true };
-    let Ok(swarm) = manager.task_snapshot().await else { return true };
+    let swarm = match manager.task_snapshot().await {
+        Ok(swarm) => swarm,
+        Err(error) => {
+            Failure::from(error)
+                .reworded(|why| format!("cannot see whether the tasks of the new members run: {why}"))
+                .print(&run.common.printer());
+            return false;
+        }
+    };
     let waiting = Waiting { limit: START_LIMIT, sink: &run.sink, stop: &run.stop };
     manager.await_start(&starting_on(&fleet.joined, &swarm), &Logins::of_environment(), waiting).await
 }
