@@ -5,6 +5,7 @@ mod nodes;
 mod projects;
 mod services;
 mod standby;
+mod stopped;
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ use skep_docker::SwarmSnapshot;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::health::{FindingKind, Health};
 use skep_plan::cluster::{
-    BACKUP_LABEL, ClusterView, Finding, NextCommand, Severity, hardware, open_hosts, restoring, volume_labels,
+    BACKUP_LABEL, ClusterView, Finding, NextCommand, Severity, hardware, open_hosts, volume_labels,
 };
 use skep_plan::plan::{self, firewall};
 use skep_plan::rules::kernel;
@@ -93,20 +94,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
         let differences = missing.chain(volume_labels::unfinished(view));
         problems
             .extend(differences.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
-    }
-    let stopped = match restoring::unfinished(view) {
-        Some(finding) => Some((finding, true)),
-        None => plan::shutdown::not_started(view),
-    };
-    if let Some((finding, is_whole)) = stopped
-        && busy.nodes.is_empty()
-    {
-        use ProblemKind::{Crashes, FewTasks, FloatingAddress, JobFailed, NoTask, NotAsCommitted};
-        problems.retain(|it| {
-            !is_whole
-                || ![NoTask, FewTasks, Crashes, FloatingAddress, JobFailed, NotAsCommitted].contains(&it.kind)
-        });
-        problems.insert(0, Problem::new(ProblemKind::Differs, Subject::Swarm, finding));
+        stopped::explain(&mut problems, view, swarm.unwrap_or(&unknown));
     }
     // The first one stays, and that is the one with the exact cause.
     problems.sort_by(|one, other| (one.kind, &one.subject).cmp(&(other.kind, &other.subject)));

@@ -10,7 +10,7 @@ use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity, restoring,
 use skep_plan::plan::{self, PhaseName, shutdown};
 use skep_stack::ledger::{Ledger, Standing};
 
-use crate::Look;
+use crate::{Look, Problem};
 
 /// What the user should do next.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,6 +60,10 @@ impl NextStep {
             return Some(Self::Wait);
         }
         if let Some(command) = left_open(view) {
+            // `up` deploys no stack that lacks its data, so it cannot finish a restore before these are back.
+            if matches!(command, NextCommand::Up { .. }) && look.shown().any(Problem::waits_for_data) {
+                return Some(Self::FollowHelp);
+            }
             return Some(Self::Run(command));
         }
         let is_off =

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{Cause, Finding};
 
 /// What is wrong. Causes come before their effects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -113,6 +113,10 @@ pub struct Look {
 impl Problem {
     pub(super) fn new(kind: ProblemKind, subject: Subject, finding: Finding) -> Self {
         Self { kind, subject, finding }
+    }
+
+    pub(super) fn waits_for_data(&self) -> bool {
+        self.finding.cause == Cause::WaitsForData
     }
 
     pub(super) fn is_same(&self, other: &Self) -> bool {

@@ -49,6 +49,10 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &Sw
         };
         problem.finding.remedy.extend(way);
     }
+    // Otherwise, the advice would be to activate a node.
+    if super::stopped::is_whole(input.view) {
+        return;
+    }
     let warnings = Standby::all(catalog).into_iter().filter_map(|standby| standby.warning());
     problems.extend(warnings.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
 }

@@ -4,6 +4,7 @@ use skep_inventory::model::Role;
 use skep_world::{World, down, know};
 
 use super::*;
+use crate::next_step::{Checkout, NextStep};
 use ProblemKind::*;
 
 const NOW: i64 = 1_800_000_000;
@@ -173,6 +174,32 @@ fn a_rollback_is_known_whatever_state_it_ends_with() {
     for update in ["completed", ""] {
         assert_eq!(kinds(&service(1, update, &[(1, "other failed", 60), (1, "running", 50)])), [RolledBack]);
     }
+}
+
+#[test]
+fn an_unfinished_restore_hides_all_services_but_those_whose_data_are_lost() {
+    let label = skep_plan::cluster::restoring::RESTORING_LABEL.to_owned();
+    let world = three().options(|swarm| drop(swarm.labels.insert(label.clone(), ago(900).to_string())));
+    let with_label = |place: &str| {
+        let placement = json!({"Constraints": [skep_stack::pins::constraint("rows")]});
+        let spec = json!({"Name": "db", "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": {"Placement": placement}});
+        let labels = json!({"skep.name": "n1", "skep.volume.rows": place});
+        let member = json!({
+            "ID": "n1", "Spec": {"Availability": "pause", "Labels": labels},
+            "Description": {"Hostname": "n1"}, "Status": {"State": "ready"},
+        });
+        let swarm = SwarmSnapshot {
+            services: vec![json!({"Spec": spec, "UpdatedAt": ago(900)}).into()],
+            members: vec![member.into()],
+            at: ago(0),
+            ..SwarmSnapshot::default()
+        };
+        let look = look_at(&world, Some(swarm), &Ledger::default());
+        let next = NextStep::of(&world.view(), &look, None, Checkout::None);
+        (kinds(&look), next.unwrap().to_string())
+    };
+    assert_eq!(with_label("here"), (vec![Differs], "skep up".to_owned()));
+    assert_eq!(with_label("lost"), (vec![NoTask, Differs], "follow the help of the first error".to_owned()));
 }
 
 #[test]
