@@ -178,9 +178,10 @@ impl Task {
     }
 
     /// Whether its engine has ended it. An engine reports 255 after a reboot, and 143 for a container that it has stopped
-    /// with itself.
+    /// with itself. If it has also removed that container, it reports no code.
     pub fn has_ended_with_engine(&self) -> bool {
-        matches!(self.exit_code, Some(255 | 143)) && !self.error_has("unhealthy")
+        let was_stopped = matches!(self.exit_code, Some(255 | 143)) && !self.error_has("unhealthy");
+        was_stopped || self.error_has("No such container")
     }
 
     /// Whether it was killed, as after it has ignored the signal to stop.

@@ -438,6 +438,17 @@ fn a_task_on_a_lost_node_that_gets_no_successor_is_an_error() {
 }
 
 #[test]
+fn a_task_whose_container_is_gone_needs_no_long_delay() {
+    for (error, is_abandoned) in [("No such container: web.1.x", true), ("task: non-zero exit (3)", false)] {
+        let mut failed = task(1, 1, "failed");
+        failed["Status"]["Err"] = error.into();
+        let tasks = [failed, with(task(2, 1, "ready"), "DesiredState", "ready")];
+        let seen = restarting(swarm(1, "", &tasks), &json!({"Delay": 3_600_000_000_000_u64}));
+        assert_eq!(Assessment::of(&seen.services[0], &seen).is_abandoned(), is_abandoned, "{error}");
+    }
+}
+
+#[test]
 fn the_only_node_on_which_a_service_fails_is_named() {
     let on_n2 = |second, state| with(task(second, 2, state), "NodeID", "n2");
     let mut seen =
