@@ -205,7 +205,8 @@ impl<'a> Comparison<'a> {
     ) -> Standing {
         let name = promise.service.name();
         let was_stopped = |task: &Task| self.was_stopped(promise, task, swarm);
-        let recovery = recovery(service, swarm, promise.replicas(), was_stopped);
+        let replicas = promise.replicas(&running_tasks(service, swarm));
+        let recovery = recovery(service, swarm, replicas, was_stopped);
         if recovery == Recovery::Unreported && now < REPORT {
             return Standing::Open;
         }

@@ -95,11 +95,16 @@ impl Promises {
 }
 
 impl Promise {
-    /// How many replicas have to run.
-    pub(crate) fn replicas(&self) -> usize {
+    /// How many replicas have to run, if these tasks do.
+    pub(crate) fn replicas(&self, running: &[&Task]) -> usize {
+        let is_on_new_node = |task: &&&Task| self.tasks.iter().all(|old| old.node_id() != task.node_id());
         match self.fate {
             Fate::Fewer => 1,
             Fate::Starts => self.tasks.len() + 1,
+            // The task of a node that has come back is no successor for that of another node.
+            Fate::Replaced if self.service.spec().is_global() => {
+                self.tasks.len() + running.iter().filter(is_on_new_node).count()
+            }
             _ => self.tasks.len(),
         }
     }

@@ -92,6 +92,29 @@ fn a_successor_that_was_slow_to_start_must_run_as_long() {
 }
 
 #[test]
+fn a_global_service_needs_its_task_on_each_node_that_had_one() {
+    let global = |tasks: &[Value]| {
+        let mut swarm = swarm(&json!({}), tasks);
+        swarm.services[0].edit(|json| json["Spec"]["Mode"] = json!({"Global": {}}));
+        swarm
+    };
+    let expected =
+        Expectations { fates: [("web".to_owned(), Fate::Replaced)].into(), ..Expectations::default() };
+    let promises = expected.promises(&global(&[task(1, "n2", "running running")]));
+    let no_nodes = BTreeSet::new();
+    for (on_n2, on_n3, is_over) in [("starting", "running", false), ("running", "starting", true)] {
+        let after = global(&[
+            task(1, "n2", "shutdown shutdown"),
+            task(2, "n3", &format!("running {on_n3}")),
+            task(3, "n2", &format!("running {on_n2}")),
+        ]);
+        let mut comparison = Comparison::new(&promises, Moment::AllAreBack, &no_nodes);
+        comparison.judge(&after, Duration::ZERO);
+        assert_eq!(comparison.judge(&after, Duration::from_secs(9)) == Next::Over(Vec::new()), is_over);
+    }
+}
+
+#[test]
 fn a_task_without_a_successor_is_cured_once() {
     for policy in [json!({"Condition": "none"}), json!({"MaxAttempts": 3})] {
         assert_eq!(
