@@ -81,7 +81,7 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
     };
     let Err(Fault { what, cause, help }) = done else { return ExitCode::SUCCESS };
     eprintln!("{what}: {cause}{}", help.map(|help| format!("; {help}")).unwrap_or_default());
-    if what == relay::PREFIX {
+    if relay::has_ended(&format!("{what}: {cause}")) {
         std::thread::sleep(relay::TIME_TO_READ);
     }
     ExitCode::FAILURE

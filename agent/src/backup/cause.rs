@@ -107,6 +107,11 @@ pub(super) fn stays_full(words: &str) -> bool {
     Cause::of(words) == Some(Cause::Full) && has_given_up
 }
 
+/// Whether restic has given up a file with data, as when the target loses its power. restic 0.18 often hangs after that.
+pub(super) fn has_given_up_data(words: &str) -> bool {
+    words.lines().any(|line| line.starts_with("Save(<data/") && line.contains(") failed: "))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -125,6 +130,16 @@ mod tests {
         ] {
             assert_eq!(Cause::of(words), cause, "{words}");
         }
+    }
+
+    #[test]
+    fn a_command_ends_once_restic_has_given_up_data_for_any_reason() {
+        let tries = "Save(<data/163dc088ac>) returned error, retrying after 714ms: OpenFile /repo/data/16: connection lost\n";
+        assert!(!has_given_up_data(tries));
+        assert!(!has_given_up_data(&format!("{tries}Save(<lock/7c53071e44>) failed: timeout\n")));
+        let ended = format!("{tries}Save(<data/163dc088ac>) failed: ssh command exited: exit status 1\n");
+        assert!(has_given_up_data(&ended));
+        assert_eq!(Cause::of(&crate::backup::restic_cause(&ended)), Some(Cause::NoAnswer));
     }
 
     #[test]

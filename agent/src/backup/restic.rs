@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::cause::{holder_fault, is_final, stays_full};
+use super::cause::{has_given_up_data, holder_fault, is_final, stays_full};
 use super::files::{has_changed_since, has_files_outside};
 use super::folders::is_remote;
 use super::owner::{Owner, Tagged};
@@ -146,7 +146,7 @@ impl<'h> Restic<'h> {
     }
 
     pub(super) fn bare_command(&self, node: &str) -> Command<'h> {
-        let command = self.host.command("restic").until(relay::has_ended);
+        let command = self.host.command("restic").until(is_hopeless);
         self.environment(node).into_iter().fold(command, |command, (name, value)| command.env(name, value))
     }
 
@@ -283,7 +283,7 @@ impl<'h> Restic<'h> {
             volume.left_out().iter().map(|inner| format!("--exclude={}", escaped(&real.join(inner))));
         let command = command.args(left_out).args(["--", &name.to_string_lossy()]).folder(folder);
         let output = command
-            .until(|errors| stays_full(errors) || relay::has_ended(errors))
+            .until(|errors| stays_full(errors) || is_hopeless(errors))
             .run()
             .map_err(|fault| self.fault(node, &fault.cause))?;
         let Some(snapshot) = summary(&output.stdout) else { return Err(self.fault(node, &cause(&output))) };
@@ -370,6 +370,11 @@ impl<'h> Restic<'h> {
             restic.args(self.options(node, arguments)).args(arguments).envs(self.environment(node)).exec(),
         ))
     }
+}
+
+/// Whether a command cannot succeed after these errors. restic may not end by itself, and would block all later jobs.
+fn is_hopeless(errors: &str) -> bool {
+    relay::has_ended(errors) || has_given_up_data(errors)
 }
 
 /// A pattern of restic that matches only this path.
