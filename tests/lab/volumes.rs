@@ -52,6 +52,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("backups_follow_their_holders", holders::other_holders),
         ("backups_follow_their_folder_and_never_fill_a_disk", holders::small_folder),
         ("an_old_lock_keeps_no_node_from_its_earlier_backups", holders::old_lock),
+        ("the_lock_of_a_lost_machine_holds_up_no_successor", holders::lock_of_lost_machine),
         ("a_holder_with_a_blank_card_gets_new_backups", holders::blank_holder),
         ("backups_on_nodes_outlast_a_rename_and_a_removal", holders::renamed_members),
         ("serve_backs_up_before_an_update_and_one_command_goes_back", before_update::run),

@@ -2,7 +2,7 @@
 
 use super::engine::LocalEngine;
 use super::job::Worker;
-use super::owner::Owner;
+use super::owner::{Owner, Tagged};
 use super::peers::Peer;
 use super::places::{SETTINGS, STATE_TAG};
 use super::restic::Restic;
@@ -83,11 +83,21 @@ fn opened(restic: &Restic<'_>, known: &[State]) -> Result<State, Fault> {
     let state = State { version: State::VERSION, repository, target, is_on_node, machine, ..state };
     let state = State { is_lost: false, is_replaced: false, ..state };
     if existed && !is_unchanged {
-        restic.unlock()?;
+        remove_old_locks(restic, &snapshots)?;
         restic.store_as(&state, &Owner::claim(&snapshots, &restic.machine))?;
         restic.store_as(&state, STATE_TAG)?;
     }
     Ok(state)
+}
+
+/// restic honours the lock of a lost machine for 30 minutes. A holder admits only one machine for each name, so its locks can
+/// go at once. At any other target, the earlier machine may still be at work.
+fn remove_old_locks(restic: &Restic<'_>, snapshots: &[Tagged]) -> Result<(), Fault> {
+    let is_from_other_machine = snapshots.last().is_some_and(|last| !last.is_by(&restic.machine));
+    if is_from_other_machine && restic.holder(&restic.own()).is_some() {
+        return restic.run(&["unlock", "--remove-all"]).map(drop);
+    }
+    restic.unlock()
 }
 
 /// The state of a machine that was called `then`. `stored` is the state in the repository of its new name.

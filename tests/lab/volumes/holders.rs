@@ -81,7 +81,7 @@ pub(super) fn small_folder() {
 pub(super) fn old_lock() {
     let bench = &with_a_backup("old-lock");
     bench.on("n2", &format!("systemd-run -qu locker sh -c 'sleep 600 | {RESTIC} n2 key passwd'"));
-    bench.settles_to("n4", &format!("ls {HELD}/n2/locks | wc -l"), "1");
+    bench.settles_to("n4", &format!("ls -I '*temp*' {HELD}/n2/locks | wc -l"), "1");
     bench.on("n2", "systemctl kill -s KILL locker");
 
     let key = bench.lab().key();
@@ -90,6 +90,21 @@ pub(super) fn old_lock() {
     skep(bench, "up").exits(0);
     up_with(bench, "").exits(0);
     assert_eq!(bench.on("n4", &format!("ls {HELD}/n2/locks")), "");
+}
+
+/// restic cannot know that the process of a lock is gone, because the lost machine had another host name.
+pub(super) fn lock_of_lost_machine() {
+    let bench = &with_a_backup("lost-lock");
+    let locker = format!("hostname lost; sleep 600 | {RESTIC} n2 key passwd");
+    bench.on("n2", &format!("systemd-run -qu locker unshare --uts sh -c '{locker}'"));
+    let lock = format!("{RESTIC} n2 cat lock --no-lock $({RESTIC} n2 list locks --no-lock)");
+    bench.settles_to("n2", &format!("{lock} | grep -c 'exclusive.*true\\|hostname.*lost' || true"), "2");
+    bench.on("n2", "systemctl kill -s KILL locker");
+    switch_off(bench, "n2");
+    assert_eq!(bench.on("n4", &format!("ls {HELD}/n2/locks | wc -l")), "1\n");
+    flash_again(bench, "n2");
+    skep(bench, "up").exits(0);
+    shows(bench, "n2", "web_db", "first");
 }
 
 pub(super) fn blank_holder() {
