@@ -101,7 +101,7 @@ impl Promise {
         match self.fate {
             Fate::Fewer => 1,
             Fate::Starts => self.tasks.len() + 1,
-            // The task of a node that has come back is no successor for that of another node.
+            // A task on a node that has come back does not replace a task on another node.
             Fate::Replaced if self.service.spec().is_global() => {
                 self.tasks.len() + running.iter().filter(is_on_new_node).count()
             }
