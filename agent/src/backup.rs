@@ -81,7 +81,7 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
     };
     let Err(Fault { what, cause, help }) = done else { return ExitCode::SUCCESS };
     eprintln!("{what}: {cause}{}", help.map(|help| format!("; {help}")).unwrap_or_default());
-    if relay::has_ended(&format!("{what}: {cause}")) {
+    if matches!(words, ["relay", ..]) {
         std::thread::sleep(relay::TIME_TO_READ);
     }
     ExitCode::FAILURE

@@ -2,6 +2,9 @@
 
 use crate::host::Fault;
 
+/// What restic prints after the last try of an operation.
+const GIVEN_UP: &str = ") failed: ";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cause {
     Password,
@@ -103,13 +106,12 @@ pub(super) fn is_final(words: &str) -> bool {
 
 /// Whether restic has found the target full, and a backup cannot succeed. restic 0.18 sometimes hangs after it has said so.
 pub(super) fn stays_full(words: &str) -> bool {
-    let has_given_up = words.contains(") failed: ");
-    Cause::of(words) == Some(Cause::Full) && has_given_up
+    Cause::of(words) == Some(Cause::Full) && words.contains(GIVEN_UP)
 }
 
 /// Whether restic has given up a file with data, as when the target loses its power. restic 0.18 often hangs after that.
 pub(super) fn has_given_up_data(words: &str) -> bool {
-    words.lines().any(|line| line.starts_with("Save(<data/") && line.contains(") failed: "))
+    words.lines().any(|line| line.starts_with("Save(<data/") && line.contains(GIVEN_UP))
 }
 
 #[cfg(test)]
