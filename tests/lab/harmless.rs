@@ -13,6 +13,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_swarm_follows_a_new_name", renamed),
         ("an_old_copy_of_the_inventory_takes_nothing_back", old_copy),
         ("a_former_member_replaces_only_a_node_that_is_off", replaced),
+        ("a_machine_that_is_back_beside_its_successor_is_named", back_beside_successor),
         ("the_next_promotion_waits_until_a_slow_manager_has_the_log", slow_manager),
         ("a_node_with_a_full_data_disk_is_not_made_a_manager", full_disk),
         ("a_process_with_the_name_of_the_engine_is_not_the_engine", namesake),
@@ -109,6 +110,23 @@ fn replaced() {
         "map[disk:ssd skep.node:n3]\n"
     );
     bench.skep(&["plan", "--exit-code"]).exits(0);
+}
+
+/// The inventory is the one that `node replace` leaves if it fails before the join.
+fn back_beside_successor() {
+    let members = [("n1", "manager"), ("n2", "worker")];
+    let bench = swarm("rival", 3, &members);
+    let (old, new) = (bench.address("n2").to_string(), bench.address("n3").to_string());
+    fs::write(bench.inventory_path(), inventory(&bench).replace(&old, &new)).unwrap();
+    let status = bench.skep(&["status"]);
+    status.exits(1).prints("another machine has the name n2").prints("switch it off").never("skep up");
+
+    bench.lab().stop_node("n2").unwrap();
+    bench.settles("n1", |members| members[1].starts_with("n2 Down"));
+    bench.skep(&["status"]).exits(1).prints("run `skep up`, which lets n2 join");
+    bench.skep(&["up", "--yes"]).exits(0);
+    assert_eq!(bench.on("n3", "docker info -f '{{.Swarm.LocalNodeState}}'"), "active\n");
+    bench.skep(&["status"]).exits(0);
 }
 
 fn slow_manager() {

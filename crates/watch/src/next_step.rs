@@ -7,6 +7,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::revisions::Revisions;
 use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity, restoring, volume_labels};
+use skep_plan::plan::swarm::refusal::rivals;
 use skep_plan::plan::{self, PhaseName, shutdown};
 use skep_stack::ledger::{Ledger, Standing};
 
@@ -60,11 +61,7 @@ impl NextStep {
             return Some(Self::Wait);
         }
         if let Some(command) = left_open(view) {
-            // `up` deploys no stack that lacks its data, so it cannot finish a restore before these are back.
-            if matches!(command, NextCommand::Up { .. }) && look.shown().any(Problem::waits_for_data) {
-                return Some(Self::FollowHelp);
-            }
-            return Some(Self::Run(command));
+            return Some(if waits_for_data(&command, look) { Self::FollowHelp } else { Self::Run(command) });
         }
         let is_off =
             |node: &&NodeName| !view.hosts.contains_key(*node) && !view.obstacles.contains_key(*node);
@@ -94,6 +91,11 @@ pub fn left_open(view: &ClusterView<'_>) -> Option<NextCommand> {
     volume_labels::unfinished(view).first().and_then(command_of)
 }
 
+/// `up` deploys no stack that lacks its data, so it cannot finish a restore before these are back.
+fn waits_for_data(command: &NextCommand, look: &Look) -> bool {
+    matches!(command, NextCommand::Up { .. }) && look.shown().any(Problem::waits_for_data)
+}
+
 fn command_of(finding: &Finding) -> Option<NextCommand> {
     finding.next.as_deref().cloned()
 }
@@ -103,7 +105,7 @@ fn join(view: &ClusterView<'_>) -> Option<NextCommand> {
     let membership = view.membership();
     let mut outside = membership.standings.values().map(|standing| *standing == NodeStanding::Outside);
     let may_join = match membership.ours {
-        Some(_) => outside.any(|is_outside| is_outside),
+        Some(_) => outside.any(|is_outside| is_outside) && rivals(membership).is_empty(),
         None => view.history.backup.is_none() && outside.all(|is_outside| is_outside),
     };
     may_join.then(|| NextCommand::up("lets the nodes join"))

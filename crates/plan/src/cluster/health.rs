@@ -10,6 +10,7 @@ use skep_inventory::model::{Inventory, Node, NodeName, Role};
 use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, role};
 use crate::cluster::quorum::{Managers, quorum, tolerance};
 use crate::cluster::remedy::{other_name, remedy_like};
+use crate::cluster::twins::rival;
 use crate::cluster::{ClusterView, Finding, NextCommand, disk};
 
 /// The health of the swarm.
@@ -179,9 +180,10 @@ impl Health {
                 !is_down && member.is_some_and(|it| it.role == Role::Worker) && node.role == Role::Manager;
             let held_back = disk::too_full_for_new_manager(view, &node.name).filter(|_| is_held_back);
             let kind = if is_down { FindingKind::MemberDown } else { FindingKind::Other };
-            findings.extend(
-                held_back.or_else(|| self.node_finding(node, membership)).map(|finding| (kind, finding)),
-            );
+            // `skep up` refuses while another machine has the name, so no advice that names it would help.
+            let rival = membership.rivals(&node.name).first().map(|record| rival(&node.name, record));
+            let finding = rival.or(held_back).or_else(|| self.node_finding(node, membership));
+            findings.extend(finding.map(|finding| (kind, finding)));
         }
         let managers = self.nodes.iter().filter(|member| member.role == Role::Manager);
         let full = managers.filter_map(|member| disk::too_full_for_manager(view, member.name.as_ref()?));

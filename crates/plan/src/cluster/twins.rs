@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use skep_agent::facts;
+use skep_agent::facts::{self, SwarmNode};
 use skep_base::words::list;
 use skep_inventory::model::{Node, NodeName};
 
 use crate::cluster::open_hosts::{self, FIRST_LOGIN};
-use crate::cluster::{ClusterView, Finding, Host};
+use crate::cluster::{ClusterView, Finding, Host, NODE_LABEL};
 
 /// An ID or a name that must be unique for each node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -156,4 +156,20 @@ impl Identity {
             Finding::new(&nodes, format!("{} have the same {}, {value}", list(&nodes), self.name()), help)
         })
     }
+}
+
+/// The finding for a member that has the name of a host, but is another machine.
+pub(crate) fn rival(name: &NodeName, record: &SwarmNode) -> Finding {
+    let SwarmNode { id, hostname, addr, state, .. } = record;
+    Finding::of(
+        name,
+        format!(
+            "another machine has the name {name} in this swarm: the member {id} ({hostname}, {state}) at \
+             {addr}, which is not an address of {name}"
+        ),
+        format!(
+            "to keep it, remove the name from it (`docker node update --label-rm {NODE_LABEL} {id}`); if \
+             {name} replaces it, switch it off, and go on once `skep status` shows that it is down"
+        ),
+    )
 }

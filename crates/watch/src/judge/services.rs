@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity};
 use skep_plan::plan::serve::UNIT;
 use skep_stack::health::{Condition, ServiceHealth};
@@ -68,7 +69,9 @@ pub(super) fn of_serve(view: &ClusterView<'_>, ledger: &Ledger, now: Timestamp) 
     let is_stopped = |node: &&NodeName| {
         view.hosts.get(*node).and_then(|host| host.unit(UNIT)).is_some_and(|unit| unit.active != "active")
     };
-    let stopped = on.filter(is_stopped).map(|node| {
+    // A host that is in no swarm has an error of its own, whose help comes first.
+    let has_joined = |node: &&NodeName| *view.membership().standing(node) != NodeStanding::Outside;
+    let stopped = on.filter(has_joined).filter(is_stopped).map(|node| {
         let finding =
             Finding::of(node, format!("`skep serve` does not run on {node}"), "`skep up` starts it")
                 .cured_by(NextCommand::up("starts it"));

@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 use skep_agent::facts::Usage;
 use skep_inventory::model::Role;
-use skep_world::{World, down, know};
+use skep_world::{World, down, know, lead};
 
 use super::*;
 use crate::next_step::{Checkout, NextStep};
@@ -200,6 +200,22 @@ fn an_unfinished_restore_hides_all_services_but_those_whose_data_are_lost() {
     };
     assert_eq!(with_label("here"), (vec![Differs], "skep up".to_owned()));
     assert_eq!(with_label("lost"), (vec![NoTask, Differs], "follow the help of the first error".to_owned()));
+}
+
+#[test]
+fn a_machine_that_is_back_beside_its_successor_is_named_and_up_is_not_advised() {
+    let members = ["n1", "n2", "n3"].map(|name| (name, Role::Manager));
+    let world = World::new("home").manager("n1").manager("n2").manager("n3").worker("n4");
+    let mut records = Vec::from_iter(members.map(|(name, role)| world.member(name, role)));
+    let mut old = world.member("n4", Role::Worker);
+    (old.id, old.addr) = ("old".to_owned(), "192.168.2.99".to_owned());
+    records.push(old);
+    let world = world.roster("c", Some("home"), lead(records));
+
+    let look = look(&world);
+    let [problem] = &look.problems[..] else { panic!("{:?}", look.problems) };
+    assert!(problem.finding.message.starts_with("another machine has the name n4"), "{problem:?}");
+    assert_eq!(NextStep::of(&world.view(), &look, None, Checkout::None), Some(NextStep::FollowHelp));
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use skep_agent::facts::SwarmNode;
 use skep_base::words::needed;
 use skep_inventory::model::NodeName;
 
@@ -10,8 +9,8 @@ use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown, is_ma
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift, quorum};
 use crate::cluster::remedy::{of_foreign, remedy};
-use crate::cluster::twins::{Duplicates, Identity};
-use crate::cluster::{Choices, ClusterView, Finding, NODE_LABEL, join};
+use crate::cluster::twins::{Duplicates, Identity, rival};
+use crate::cluster::{Choices, ClusterView, Finding, join};
 
 /// Refuses hosts in other swarms, and a swarm to take over that was not found.
 pub(super) fn strangers(membership: &Membership, adopt: Option<&str>) -> Vec<Finding> {
@@ -83,21 +82,6 @@ pub fn clones(view: &ClusterView<'_>) -> Vec<Finding> {
 pub fn rivals(membership: &Membership) -> Vec<Finding> {
     let rivals = |name| membership.rivals(name).into_iter().map(move |record| rival(name, record));
     membership.standings.keys().flat_map(rivals).collect()
-}
-
-pub(super) fn rival(name: &NodeName, record: &SwarmNode) -> Finding {
-    let SwarmNode { id, hostname, addr, state, .. } = record;
-    Finding::of(
-        name,
-        format!(
-            "another machine has the name {name} in this swarm: the member {id} ({hostname}, {state}) at \
-             {addr}, which is not an address of {name}"
-        ),
-        format!(
-            "to keep it, remove the name from it (`docker node update --label-rm {NODE_LABEL} {id}`); if \
-             {name} replaces it, switch it off and run the command again once `skep status` shows that it is down"
-        ),
-    )
 }
 
 /// Reports a swarm that waits for a second manager, which never finished its join. `name` is the only manager that has

@@ -3,8 +3,8 @@
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::Node;
 
-use super::refusal::rival;
 use crate::cluster::membership::NodeStanding;
+use crate::cluster::twins::rival;
 use crate::cluster::{ClusterView, Finding, is_labelled};
 
 /// The refusals for the chosen nodes. The inventory already has their new addresses.
