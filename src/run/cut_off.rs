@@ -1,4 +1,4 @@
-//! Restarts the engine of an old member, if the comparison has found that the overlay networks have lost it.
+//! Restarts the engine of a member, if the comparison has found that the overlay networks have lost it.
 
 use std::collections::BTreeSet;
 

@@ -30,6 +30,10 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_worker_restarts_if_former_managers_lose_the_only_one", networks::reboot_after_demotions),
         ("a_worker_also_restarts_after_a_backup_of_the_only_manager", networks::backup_after_demotions),
         ("an_engine_that_stays_out_of_the_overlay_restarts_once_more", networks::lost_after_a_restart),
+        (
+            "an_engine_that_stays_out_of_the_overlay_after_its_join_restarts",
+            networks::lost_after_a_second_join,
+        ),
         ("a_start_is_not_done_before_the_overlay_carries_packets", networks::after_a_shutdown),
         ("a_vpn_that_is_down_is_not_a_new_address", networks::vpn),
         ("a_change_to_ipv6_names_the_restart_of_tasks", networks::other_family),

@@ -80,12 +80,12 @@ impl From<Finding> for Difference {
 }
 
 impl Difference {
-    /// Packets of overlay networks do not pass on these paths. None if there are none. The plan has `changed` some nodes.
-    pub fn of_overlay(blocked: &BTreeSet<Path>, changed: &BTreeSet<NodeName>) -> Option<Self> {
+    /// Packets of overlay networks do not pass on these paths. None if there are none. The plan has `restarted` some engines.
+    pub fn of_overlay(blocked: &BTreeSet<Path>, restarted: &BTreeSet<NodeName>) -> Option<Self> {
         let suspects = overlay::common_ends(blocked).into_iter().cloned().collect();
         Some(Self {
             suspects,
-            cut_off: overlay::cut_off(blocked, changed),
+            cut_off: overlay::cut_off(blocked, restarted),
             ..overlay::blocked(blocked)?.into()
         })
     }

@@ -79,6 +79,26 @@ pub(super) fn lost_after_a_restart() {
     assert_eq!(printed(bench, "n1", "docker node ls --format '{{.Availability}}' | xargs"), "Active Active");
 }
 
+/// An engine that has left a swarm sometimes stays out of the overlay of the next one, although its ports are open. The rule has
+/// that effect until the engine restarts: it drops only the packets of `ingress`, whose number is 4096.
+pub(super) fn lost_after_a_second_join() {
+    let bench = &swarm("effect-rejoin", 3);
+    let folder = "/etc/systemd/system/docker.service.d";
+    bench.on(
+        "n3",
+        &format!(
+            "set -e; apt-get update -q; apt-get install -qy nftables; docker swarm leave
+             nft 'add table inet lose; add chain inet lose in {{ type filter hook input priority -10; }}'
+             nft 'add rule inet lose in udp dport 4789 @th,96,24 4096 drop'
+             mkdir -p {folder}; printf '[Service]\\nExecStartPre=nft flush table inet lose' >{folder}/lose.conf
+             systemctl daemon-reload"
+        ),
+    );
+    skep(bench, "up").exits(0).prints("the engine of n3 restarts in this plan");
+    assert!(overlay_passes(bench, "n1", "n3") && overlay_passes(bench, "n2", "n3"));
+    skep(bench, "plan --exit-code").exits(0);
+}
+
 /// The workers have started as managers, so each is content with the other one.
 pub(super) fn reboot_after_demotions() {
     restart_after_demotions(&Bench::with_engine("effect-demoted", 3), "node reboot n1");

@@ -68,6 +68,15 @@ impl Baseline {
         }
     }
 
+    /// Those of `nodes` whose engines have just started.
+    fn with_new_engine(&self, nodes: &BTreeSet<NodeName>) -> BTreeSet<NodeName> {
+        if self.has_resumed.load(Ordering::Relaxed) {
+            nodes.clone()
+        } else {
+            nodes & &locked(&self.restarted)
+        }
+    }
+
     /// After the last restart, the paths that were blocked before must work too.
     fn expect_all_paths(&self) {
         let blocked = std::mem::take(&mut *locked(&self.blocked_before));
@@ -208,8 +217,8 @@ impl Executor<'_> {
             return None;
         }
         let known = locked(&self.baseline.blocked_before).clone();
-        let has_restarted = self.baseline.has_resumed.load(Ordering::Relaxed)
-            || !locked(&self.baseline.restarted).is_disjoint(&senders);
+        let restarted = self.baseline.with_new_engine(&senders);
+        let has_restarted = !restarted.is_empty();
         if has_restarted {
             self.reporter(node)(Progress::text("waiting until overlay networks carry packets again"));
         }
@@ -223,7 +232,7 @@ impl Executor<'_> {
             *locked(&self.baseline.lost_manager) = Some(difference);
             return None;
         }
-        Difference::of_overlay(&blocked, &senders)
+        Difference::of_overlay(&blocked, &restarted)
     }
 
     pub(super) async fn members(&self, node: &NodeName) -> Result<Vec<Member>, Fault> {

@@ -38,10 +38,12 @@ pub fn common_ends(paths: &BTreeSet<Path>) -> Vec<&NodeName> {
     ends.filter(|node| paths.iter().all(|path| path.ends().contains(node))).collect()
 }
 
-/// The one node at which all blocked paths end, and which the plan has not `changed`. A restart of its engine may help.
-pub fn cut_off(blocked: &BTreeSet<Path>, changed: &BTreeSet<NodeName>) -> Option<NodeName> {
+/// The one node at which all blocked paths end, and whose engine the plan has not `restarted`. A restart may help.
+///
+/// That also holds for a new member: an engine that has left a swarm sometimes keeps the port of its gossip.
+pub fn cut_off(blocked: &BTreeSet<Path>, restarted: &BTreeSet<NodeName>) -> Option<NodeName> {
     match common_ends(blocked)[..] {
-        [only] if !changed.contains(only) => Some(only.clone()),
+        [only] if !restarted.contains(only) => Some(only.clone()),
         _ => None,
     }
 }
@@ -136,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_node_that_the_plan_has_left_alone_is_cut_off() {
+    fn only_a_node_that_the_plan_has_not_restarted_is_cut_off() {
         let blocked = ["n1", "n3"].map(|node| Path::between(&"n2".into(), &node.into())).into();
         assert_eq!(cut_off(&blocked, &["n1".into()].into()), Some("n2".into()));
         assert_eq!(cut_off(&blocked, &["n2".into()].into()), None);
