@@ -60,6 +60,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("backups_follow_a_holder_to_its_new_address", holders::new_address),
         ("a_node_that_is_lost_with_the_only_copy_is_named", holders::only_copy),
         ("a_node_is_added_and_a_holder_replaced_by_their_commands", holders::new_machines),
+        ("a_second_node_takes_over_the_backups_of_the_first", holders::second_machine),
         ("databases_outlast_power_cuts_1_to_5", || power_cuts::run(0..5)),
         ("databases_outlast_power_cuts_6_to_10", || power_cuts::run(5..10)),
         ("databases_outlast_power_cuts_11_to_15", || power_cuts::run(10..15)),

@@ -4,7 +4,7 @@ use std::fs;
 
 use super::standby::{HELD, NODES, copied, lab, sections, write_page};
 use super::store::{RESTIC, flash_again, shows, switch_off, switch_on};
-use super::{NAS, skep};
+use super::{NAS, PASSWORD, skep};
 use crate::addresses::power_cut;
 use crate::support::{Bench, Run};
 
@@ -195,5 +195,21 @@ pub(super) fn new_machines() {
         .exits(0)
         .prints("its backups begin again");
     assert_eq!(bench.on("n1", &copied("n2")), "second\n");
+    skep(bench, "plan --exit-code").exits(0);
+}
+
+/// A single node is its own holder.
+pub(super) fn second_machine() {
+    let bench = &Bench::with_engine("second-holder", 2);
+    fs::write(bench.file("backup.password"), PASSWORD).unwrap();
+    bench.inventory(&NODES[..1], "backup: {to: nodes, password: {file: backup.password}}\n");
+    skep(bench, "up").exits(0);
+    bench.on("n1", &format!("test -f {HELD}/n1/config"));
+
+    let add = skep(bench, &format!("node add root@{}", bench.address("n2")));
+    add.exits(0).prints("take the backups of n1 over from n1").prints("n1 lacks the wrapper");
+    bench.on("n1", &format!("test ! -e {HELD}/n1 && test -f {HELD}/n2/config"));
+    bench.on("n2", &format!("test -f {HELD}/n1/config"));
+    skep(bench, "up").exits(0).prints("Plan: 1 change on 1 node").prints("through the wrapper");
     skep(bench, "plan --exit-code").exits(0);
 }

@@ -76,8 +76,8 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
 
 /// Whether a step outside `--limit` lets a chosen machine take its place among the holders.
 pub(super) fn serves_chosen(view: &ClusterView<'_>, Step { node, action }: &Step) -> bool {
-    use BackupAction::{Copy, Hold, Install};
-    matches!(action, Action::Backup(Hold { .. } | Install { .. } | Copy { .. }))
+    use BackupAction::{Adopt, Copy, EndHolding, Hold, Install};
+    matches!(action, Action::Backup(Hold { .. } | Adopt { .. } | Install { .. } | Copy { .. } | EndHolding))
         && on_nodes(view.inventory).is_some()
         && holders::must_follow_chosen(view, node)
 }

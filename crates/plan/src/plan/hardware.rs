@@ -82,6 +82,7 @@ pub fn blank<'v>(view: &'v ClusterView<'_>) -> Vec<(String, &'v Disk, &'v Block)
 pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
     let blank = blank(view);
     for (node, host) in view.seen() {
+        draft.plan.warn(left_without_wrapper(view, &node.name, host));
         for resource in resources(view, node, host) {
             let (name, at) =
                 (&node.name, if let Resource::Disk(it) = &resource { Some(&it.key.at) } else { None });
@@ -249,6 +250,14 @@ fn has_one_writer(view: &ClusterView<'_>, host: &Host) -> bool {
     let may_be_cut_off = inventory.backup.is_some() && inventory.nodes.len() > 1;
     let has_slow_writer = view.choices.has_slow_writer.unwrap_or_else(|| lists_one_writer(host));
     inventory.swarm.one_writer.unwrap_or((may_be_cut_off || has_slow_writer) && !is_taken)
+}
+
+/// The first node needs the wrapper once there is a second one, but `skep node add` changes only the new node.
+fn left_without_wrapper(view: &ClusterView<'_>, node: &NodeName, host: &Host) -> Option<Finding> {
+    let is_left_out = !view.choices.includes(node) && view.membership().record(node).is_some();
+    let message = format!("{node} lacks the wrapper that keeps two tasks from writing to one volume");
+    (is_left_out && has_one_writer(view, host) && !lists_one_writer(host))
+        .then(|| Finding::warning(message).remedy("after this run: `skep up`"))
 }
 
 fn lists_one_writer(host: &Host) -> bool {

@@ -73,8 +73,9 @@ impl<'a> Assigner<'a> {
         } else {
             Nearness::Own
         };
-        let moves = self.candidates().any(|other| self.nearness(name, other) < now)
-            && self.view.choices.limit.is_none();
+        // All nodes have to learn of a new holder.
+        let may_move = self.view.seen().all(|(node, _)| gets_settings(self.view, &node.name));
+        let moves = may_move && self.candidates().any(|other| self.nearness(name, other) < now);
         if moves || self.leaving.contains(&holder.name) {
             return false;
         }
@@ -170,6 +171,11 @@ impl<'a> Assigner<'a> {
     fn move_from(&mut self, name: &str, source: &Node) {
         self.assignment.moves.extend(peer(self.view, source).map(|source| (name.to_owned(), source)));
     }
+}
+
+/// Whether this run may change the settings of a node.
+pub(super) fn gets_settings(view: &ClusterView<'_>, node: &NodeName) -> bool {
+    view.choices.includes(node) || must_follow_chosen(view, node)
 }
 
 /// Whether a node already has backups on nodes, and a chosen machine is new to it, or has lost its repository.

@@ -4,7 +4,7 @@ use skep_agent::backup::peers::{KEYS_FILE, Peer, USER};
 use skep_inventory::backup::OnNodes;
 use skep_inventory::model::NodeName;
 
-use super::holders::{Assignment, must_follow_chosen};
+use super::holders::{Assignment, gets_settings};
 use super::{BackupAction, is_newcomer, is_state_of, step};
 use crate::cluster::{ClusterView, DataRisk, Finding, Severity};
 use crate::plan::Step;
@@ -63,8 +63,7 @@ impl Assignment {
             .hosts
             .get(holder)
             .is_none_or(|host| host.facts.surroundings.holding.login.contains(&own.key));
-        let is_changed = view.choices.includes(holder) || must_follow_chosen(view, holder);
-        (!knows_it && !is_changed).then(|| {
+        (!knows_it && !gets_settings(view, holder)).then(|| {
             Finding::of(
                 node,
                 format!("{holder} has to keep the backups of {node}"),

@@ -112,3 +112,18 @@ fn nodes_outside_the_limit_follow_a_new_machine_and_nothing_else() {
     world.facts_mut("n1").backup.as_mut().unwrap().peers.retain(|peer| peer.name != "n3");
     assert_eq!(follows(&world), [true, true]);
 }
+
+#[test]
+fn a_new_machine_that_has_the_repository_of_its_name_hands_it_over() {
+    let mut world = set_up(&ALL);
+    world.choices.limit = Some(["n3".into()].into());
+    world.facts_mut("n1").surroundings.holding.repositories.clear();
+    world.facts_mut("n3").surroundings.holding.repositories.push(repository("n3"));
+    let moves = |world: &World| assigned(world, &ALL, &[]).moves.len();
+    assert_eq!(moves(&world), 0, "the other nodes are outside the limit");
+
+    for name in ["n1", "n2"] {
+        world.facts_mut(name).backup.as_mut().unwrap().peers.retain(|peer| peer.name != "n3");
+    }
+    assert_eq!(shown(assigned(&world, &ALL, &[])), "n1:n3 n2:n1 n3:n2 (n3 from n3)");
+}
