@@ -12,7 +12,9 @@ use crate::cluster::membership::{Membership, NodeStanding, Unknown, kept};
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
-use crate::cluster::{ClusterView, Finding, Host, advertise, disk, join, leaderless, restoring};
+use crate::cluster::{
+    ClusterView, Finding, Host, advertise, disk, join, leaderless, restoring, volume_labels,
+};
 use crate::plan::swarm::secrets::through_manager;
 use crate::plan::swarm::{SwarmAction, addresses};
 use crate::plan::{Phase, PhaseName, Plan, Step, in_turn};
@@ -32,10 +34,11 @@ pub fn backup(view: &ClusterView<'_>) -> Plan {
         matches!(membership.standing(name), NodeStanding::Member { role: Role::Manager, ready: true, .. })
     };
     let managers = view.chosen().map(|node| &node.name).filter(|name| may_stop(name));
-    // A manager without tasks is best, because nothing has to move.
+    // A manager without tasks is best, because nothing has to move. Services with volumes could not move, and would stop.
+    let has_volumes = |name: &NodeName| volume_labels::all_places(view).any(|(node, ..)| node == name.0);
     let rank = |name: &&NodeName| {
         let record = membership.record(name);
-        record.map(|record| (record.leader, record.availability == "active"))
+        record.map(|record| (record.leader, record.availability == "active", has_volumes(name)))
     };
     let Some(manager) = managers.min_by_key(rank) else {
         let message = format!("no manager of the swarm {} that skep reaches is ready", roster.cluster.id);
@@ -235,4 +238,23 @@ fn unreached(view: &ClusterView<'_>, membership: &Membership) -> Vec<NodeName> {
 /// The data directory of a host's engine.
 fn root(host: &Host) -> PathBuf {
     host.facts.swarm_files.data_directory().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::{World, lead};
+
+    #[test]
+    fn a_backup_spares_the_leader_and_a_manager_with_a_volume() {
+        let stopped = |with_volume: usize| {
+            let world = World::new("home").manager("n1").manager("n2").manager("n3");
+            let mut records = lead(["n1", "n2", "n3"].map(|name| world.member(name, Role::Manager)).into());
+            records[with_volume].labels.insert("skep.volume.db".to_owned(), "here".to_owned());
+            let plan = backup(&world.roster("c1", Some("home"), records).view());
+            let mut actions = plan.swarm_actions();
+            actions.find(|(_, action)| matches!(action, SwarmAction::SaveState { .. })).unwrap().0.to_string()
+        };
+        assert_eq!([stopped(1), stopped(2)], ["n3", "n2"]);
+    }
 }
