@@ -11,7 +11,8 @@ use crate::support::{Bench, lasting};
 const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
 const IMAGE: &str = "localhost:1/sh:1";
 
-pub(super) fn standby() {
+/// n2 acts, and n1 stands by. The repository is still to be made.
+fn two_that_serve() -> House {
     let house = House { bench: Bench::with_registry("standby", 3, None) };
     let repository = format!("{{url: 'http://{}:8000/home/stacks.git'}}", house.bench.address("n1"));
     let keys = "every: 1h, git_credentials: login, page: {password: {file: password}}";
@@ -31,7 +32,11 @@ pub(super) fn standby() {
     let page = format!("The page is at http://{}:9328/", house.bench.address("n2"));
     house.skep("up --yes").exits(0).prints("only to read this node's state").says(&page).never("barley");
     house.skep("up --yes").exits(0).never("skep serve");
-    the_login_only_reads(&house);
+    house
+}
+
+/// Makes the repository and deploys its first commit. Returns the secret of the webhook.
+fn first_push(house: &House) -> String {
     house.repository();
     house.push(&["cluster.yml", "web.yml", "greeting"]);
     let server = include_str!("git_http.py");
@@ -43,28 +48,38 @@ pub(super) fn standby() {
     );
     house.bench.settles_to("n1", "ss -Hltn 'sport = :8000' | wc -l", "1");
     house.skep("serve now").exits(0);
-    let secret = house.webhook("whsec_");
-    let deploys = |text: &str, by: &str| {
-        house.write("greeting", text);
-        let commit = house.push(&["greeting"]);
-        assert_eq!(house.hook("n1", &secret, PUSH), Some(202));
-        house.shows("web_app", "/greeting", text);
-        house.bench.settles_to(
-            by,
-            &format!("grep -c 'commit {commit:.7}' /var/lib/skep-serve/journal.jsonl || true"),
-            "1",
-        );
-    };
+    house.webhook("whsec_")
+}
 
-    deploys("passed on", "n2");
+/// Pushes a new greeting, tells n1, and waits until the manager `by` has deployed it.
+fn deploys(house: &House, secret: &str, text: &str, by: &str) {
+    house.write("greeting", text);
+    let commit = house.push(&["greeting"]);
+    assert_eq!(house.hook("n1", secret, PUSH), Some(202));
+    house.shows("web_app", "/greeting", text);
+    house.bench.settles_to(
+        by,
+        &format!("grep -c 'commit {commit:.7}' /var/lib/skep-serve/journal.jsonl || true"),
+        "1",
+    );
+}
+
+pub(super) fn standby() {
+    let house = two_that_serve();
+    let secret = first_push(&house);
+    deploys(&house, &secret, "passed on", "n2");
     eprintln!("{}", house.skep("serve status").exits(0).prints("stands by for n2").stdout);
     house.skep("node drain n2 --yes").exits(0);
-    deploys("while drained", "n1");
+    deploys(&house, &secret, "while drained", "n1");
     house.skep("node activate n2 --yes").exits(0);
     never_two_at_once(&house, &secret);
+}
 
+pub(super) fn outage() {
+    let house = two_that_serve();
+    let secret = first_push(&house);
     house.bench.lab().stop_node("n2").unwrap();
-    deploys("while off", "n1");
+    deploys(&house, &secret, "while off", "n1");
     house.bench.on("n3", "systemctl stop docker docker.socket");
     house.write("greeting", "without a quorum");
     house.push(&["greeting"]);
@@ -114,7 +129,8 @@ pub(super) fn account() {
 }
 
 /// Asks n3 with the key that n1 has.
-fn the_login_only_reads(house: &House) {
+pub(super) fn login() {
+    let house = two_that_serve();
     let ssh = format!(
         "setpriv --reuid skep-serve --regid skep-serve --clear-groups ssh -F /dev/null -o BatchMode=yes \
          -i /etc/skep/serve/login-key -o UserKnownHostsFile=/etc/skep/serve/known_hosts.n3 root@{}",
@@ -141,7 +157,9 @@ fn nothing_is_left(house: &House) {
     house.bench.lab().start_node("n2").unwrap();
     house.bench.on("n2", "systemctl start docker");
     let is_back = |member: &String| member.ends_with("Ready Reachable") || member.ends_with("Ready Leader");
-    house.bench.settles("n1", |members| members.iter().all(is_back));
+    let absent = || house.bench.members("n1").into_iter().find(|member| !is_back(member));
+    // Docker can leave a returning manager without a leader for a minute, and then hold an election.
+    assert_eq!(lasting(180, absent), None);
     house.bench.inventory(&NODES, "");
     house.skep("up --yes --limit n1,n2").exits(0).prints("remove `skep serve`");
     house.skep("up --yes").exits(0).prints("take the login of `skep serve` away");
