@@ -27,7 +27,6 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_deploys_pushes_and_survives_kills", pushes::pushes),
         ("serve_follows_images_through_an_outer_instance", images::images),
         ("serve_stands_by_and_takes_over", standby::standby),
-        ("serve_outlasts_a_dead_manager_and_a_lost_quorum", standby::outage),
         ("the_login_of_serve_only_reads", standby::login),
         ("serve_says_deployed_only_if_the_commit_runs", truth::truth),
         ("serve_calls_no_work_of_skep_a_change_by_hand", truth::own_work),

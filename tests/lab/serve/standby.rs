@@ -35,8 +35,8 @@ fn two_that_serve() -> House {
     house
 }
 
-/// Makes the repository and deploys its first commit. Returns the secret of the webhook.
-fn first_push(house: &House) -> String {
+pub(super) fn standby() {
+    let house = two_that_serve();
     house.repository();
     house.push(&["cluster.yml", "web.yml", "greeting"]);
     let server = include_str!("git_http.py");
@@ -48,38 +48,28 @@ fn first_push(house: &House) -> String {
     );
     house.bench.settles_to("n1", "ss -Hltn 'sport = :8000' | wc -l", "1");
     house.skep("serve now").exits(0);
-    house.webhook("whsec_")
-}
+    let secret = house.webhook("whsec_");
+    let deploys = |text: &str, by: &str| {
+        house.write("greeting", text);
+        let commit = house.push(&["greeting"]);
+        assert_eq!(house.hook("n1", &secret, PUSH), Some(202));
+        house.shows("web_app", "/greeting", text);
+        house.bench.settles_to(
+            by,
+            &format!("grep -c 'commit {commit:.7}' /var/lib/skep-serve/journal.jsonl || true"),
+            "1",
+        );
+    };
 
-/// Pushes a new greeting, tells n1, and waits until the manager `by` has deployed it.
-fn deploys(house: &House, secret: &str, text: &str, by: &str) {
-    house.write("greeting", text);
-    let commit = house.push(&["greeting"]);
-    assert_eq!(house.hook("n1", secret, PUSH), Some(202));
-    house.shows("web_app", "/greeting", text);
-    house.bench.settles_to(
-        by,
-        &format!("grep -c 'commit {commit:.7}' /var/lib/skep-serve/journal.jsonl || true"),
-        "1",
-    );
-}
-
-pub(super) fn standby() {
-    let house = two_that_serve();
-    let secret = first_push(&house);
-    deploys(&house, &secret, "passed on", "n2");
+    deploys("passed on", "n2");
     eprintln!("{}", house.skep("serve status").exits(0).prints("stands by for n2").stdout);
     house.skep("node drain n2 --yes").exits(0);
-    deploys(&house, &secret, "while drained", "n1");
+    deploys("while drained", "n1");
     house.skep("node activate n2 --yes").exits(0);
     never_two_at_once(&house, &secret);
-}
 
-pub(super) fn outage() {
-    let house = two_that_serve();
-    let secret = first_push(&house);
     house.bench.lab().stop_node("n2").unwrap();
-    deploys(&house, &secret, "while off", "n1");
+    deploys("while off", "n1");
     house.bench.on("n3", "systemctl stop docker docker.socket");
     house.write("greeting", "without a quorum");
     house.push(&["greeting"]);
@@ -157,9 +147,7 @@ fn nothing_is_left(house: &House) {
     house.bench.lab().start_node("n2").unwrap();
     house.bench.on("n2", "systemctl start docker");
     let is_back = |member: &String| member.ends_with("Ready Reachable") || member.ends_with("Ready Leader");
-    let absent = || house.bench.members("n1").into_iter().find(|member| !is_back(member));
-    // Docker can leave a returning manager without a leader for a minute, and then hold an election.
-    assert_eq!(lasting(180, absent), None);
+    house.bench.settles("n1", |members| members.iter().all(is_back));
     house.bench.inventory(&NODES, "");
     house.skep("up --yes --limit n1,n2").exits(0).prints("remove `skep serve`");
     house.skep("up --yes").exits(0).prints("take the login of `skep serve` away");
