@@ -85,7 +85,7 @@ impl Engine {
     /// The ports of the host that the engine keeps for containers that are gone, such as `8080/tcp`.
     pub(super) fn kept_ports(&self, host: &Host) -> Vec<String> {
         if let Self::Running(running) = self {
-            kept_ports::read(host, running.started_unix_ms)
+            kept_ports::read(host, running.started_unix_ms).into_iter().flatten().collect()
         } else {
             Vec::new()
         }

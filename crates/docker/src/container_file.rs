@@ -79,6 +79,12 @@ impl<'a> ContainerFile<'a> {
         self.0["State"]["ExitCode"].as_i64()
     }
 
+    /// Whether its last start has failed because the engine has given this port of the host away.
+    pub fn was_denied_port(self, number: &str) -> bool {
+        let error = self.0["State"]["Error"].as_str().unwrap_or_default();
+        error.contains(&format!(":{number} failed: port is already allocated"))
+    }
+
     /// Its mounts.
     pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
         self.0["MountPoints"].as_object().into_iter().flat_map(|all| all.values()).map(ContainerMount)

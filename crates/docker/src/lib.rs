@@ -75,6 +75,7 @@ macro_rules! keeps_json {
 mod activity;
 mod container;
 mod container_file;
+mod gateway_bridge;
 mod info;
 mod json;
 mod labels;
@@ -91,6 +92,7 @@ mod volume;
 pub use activity::Activity;
 pub use container::{Container, ContainerMount, ContainerState, Exec};
 pub use container_file::ContainerFile;
+pub use gateway_bridge::GatewayBridge;
 pub use info::{ClusterInfo, Info, Membership};
 pub use json::{id, items, read_all, text};
 pub use labels::{

@@ -2,12 +2,14 @@
 //!
 //! If the power fails while a task starts, the next engine takes its ports again, removes the container, and never frees
 //! them. Each successor then fails with "port is already allocated", until the engine is restarted.
+//!
+//! A proxy without a container proves nothing: from Docker 29.8 on, each port of the routing mesh has one. So a port only
+//! counts if a container has really failed to get it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::Value;
-use skep_docker::Container;
+use skep_docker::{Container, ContainerFile, GatewayBridge};
 
 use crate::host::http::{self, SOCKET};
 use crate::host::{Host, processes, text, unix_ms};
@@ -15,27 +17,60 @@ use crate::host::{Host, processes, text, unix_ms};
 /// The container of a younger proxy may be starting.
 const YOUNG_MS: i64 = 5000;
 
-/// `engine_ms` is when the engine has started. Each port of the host has a `docker-proxy`.
-pub(super) fn read(host: &Host, engine_ms: i64) -> Vec<String> {
-    let proxy =
-        |pid| Some((port(&text(host, &format!("/proc/{pid}/cmdline")))?, processes::started_at(host, pid)?));
-    let proxies = processes::search(host, "docker-proxy");
-    let list = || http::get(&host.path(SOCKET), "/containers/json?all=1", Duration::from_secs(5)).ok();
-    let Some(listed) = (!proxies.is_empty()).then(list).flatten().filter(Value::is_array) else {
-        return Vec::new();
-    };
-    let containers: Vec<_> = Container::all(&listed).collect();
-    // The proxies are read afterwards, so those of containers that have just ended are gone.
-    let old = proxies.into_iter().filter_map(proxy).filter(|(_, started)| unix_ms() - started > YOUNG_MS);
-    let kept =
-        old.filter(|(port, started)| !containers.iter().any(|one| may_have(one, port, engine_ms, *started)));
-    BTreeSet::from_iter(kept.map(|(port, _)| port)).into_iter().collect()
+/// A `docker-proxy`. Each published port of the host has one.
+struct Proxy {
+    number: String,
+    protocol: String,
+    /// The address to which it passes connections.
+    target: String,
+    started_ms: i64,
 }
 
-/// The port in the command line of a proxy.
-fn port(command: &str) -> Option<String> {
-    let value = |flag| command.split('\0').skip_while(|word| *word != flag).nth(1);
-    Some(format!("{}/{}", value("-host-port")?, value("-proto")?))
+impl Proxy {
+    fn of(command: &str, started_ms: i64) -> Option<Self> {
+        let value = |flag| command.split('\0').skip_while(|word| *word != flag).nth(1).map(str::to_owned);
+        Some(Self {
+            number: value("-host-port")?,
+            protocol: value("-proto")?,
+            target: value("-container-ip")?,
+            started_ms,
+        })
+    }
+
+    fn port(&self) -> String {
+        format!("{}/{}", self.number, self.protocol)
+    }
+}
+
+/// `engine_ms` is when the engine has started. None if the engine does not answer.
+pub(super) fn read(host: &Host, engine_ms: i64) -> Option<BTreeSet<String>> {
+    let get = |path: &str| http::get(&host.path(SOCKET), path, Duration::from_secs(5)).ok();
+    let pids = processes::search(host, "docker-proxy");
+    if pids.is_empty() {
+        return Some(BTreeSet::new());
+    }
+    let containers = Vec::from_iter(Container::all(&get("/containers/json?all=1")?));
+    // The proxies are read afterwards, so those of containers that have just ended are gone.
+    let read_proxy =
+        |pid| Proxy::of(&text(host, &format!("/proc/{pid}/cmdline")), processes::started_at(host, pid)?);
+    let mut proxies = Vec::from_iter(pids.into_iter().filter_map(read_proxy));
+    proxies.retain(|proxy| unix_ms() - proxy.started_ms > YOUNG_MS);
+    proxies.retain(|proxy| {
+        !containers.iter().any(|one| may_have(one, &proxy.port(), engine_ms, proxy.started_ms))
+    });
+    // An engine outside of a swarm lacks this network.
+    if !proxies.is_empty()
+        && let Some(bridge) = get("/networks/docker_gwbridge")
+    {
+        proxies.retain(|proxy| !GatewayBridge(&bridge).leads_to_mesh(&proxy.target));
+    }
+    if proxies.is_empty() {
+        return Some(BTreeSet::new());
+    }
+    let stopped = containers.iter().filter(|container| !container.is_running());
+    let details = Vec::from_iter(stopped.filter_map(|one| get(&format!("/containers/{}/json", one.id()))));
+    proxies.retain(|proxy| details.iter().any(|one| ContainerFile(one).was_denied_port(&proxy.number)));
+    Some(proxies.iter().map(Proxy::port).collect())
 }
 
 /// A container that still waits for its volumes has its ports already, but does not list them.
@@ -54,7 +89,8 @@ mod tests {
 
     #[test]
     fn only_a_container_that_runs_or_starts_has_a_port() {
-        let port = port("docker-proxy\0-proto\0udp\0-host-ip\0::\0-host-port\u{0}53\0").unwrap();
+        let command = "docker-proxy -proto udp -host-ip :: -host-port 53 -container-ip 172.18.0.3";
+        let port = Proxy::of(&command.replace(' ', "\0"), 0).unwrap().port();
         for (state, created, protocol, has) in [
             ("running", 50, "udp", true),
             ("running", 50, "tcp", false),
