@@ -8,6 +8,7 @@ pub mod backup;
 pub mod devices;
 pub mod facts;
 pub mod host;
+pub mod marks;
 pub mod mask;
 pub mod raft;
 pub mod resource;

@@ -138,6 +138,9 @@ impl Kind for Daemon {
         if let Some(relocation) = &change.relocation {
             relocation.put_aside(host)?;
         }
+        if runs && *change == Change::restart() {
+            host.write_system_file(crate::marks::ENGINE_RESTARTED, "")?;
+        }
         Ok(change.clone())
     }
 

@@ -54,6 +54,7 @@ impl Failure {
             .map(|kind| kind.with_file(host, root))
             .into_iter()
             .find(|(_, path)| is_no_database(host, path))
+            && !was_only_stopped(host)
         {
             let unit = if damaged == Damaged::Containerd { "containerd" } else { "docker" };
             return Some(Self {
@@ -113,6 +114,15 @@ impl Damaged {
         };
         (self, file)
     }
+}
+
+/// A later engine may have files of another format. So an odd file only counts if a start has not succeeded.
+fn was_only_stopped(host: &Host) -> bool {
+    let state = |unit| systemd::property(host, unit, "ActiveState");
+    matches!(
+        (state("docker.service").as_deref(), state("containerd.service").as_deref()),
+        (Ok("inactive"), Ok("inactive" | "active"))
+    )
 }
 
 /// Whether a file of bbolt has lost both its headers. They are its first two pages, and a page has 4 to 64 KiB.

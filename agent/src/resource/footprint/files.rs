@@ -66,6 +66,7 @@ const BY_NAME: &[(&str, Purpose)] = &[
     ("/etc/default/grub.d/90-skep.cfg", Boot),
     ("/etc/u-boot-menu/conf.d/90-skep.conf", Boot),
     (STATE, State),
+    (crate::marks::ENGINE_RESTARTED, State),
     (Detour::METHOD, State),
     ("/etc/skep/credentials", State),
     ("/etc/skep/docker-group", State),

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use skep_agent::facts::engine::failure::{Damaged, Failure};
+use skep_agent::marks::ENGINE_RESTARTED;
 use skep_base::words::{list, typed_word};
 use skep_inventory::model::{Node, NodeName, Role};
 
@@ -126,11 +127,18 @@ fn no_start(node: &NodeName, host: &Host) -> Option<Finding> {
 /// The finding if the engine of a node keeps ports for tasks that are gone.
 pub fn kept_ports(node: &NodeName, host: &Host) -> Option<Finding> {
     let ports = &host.facts.engine_setup.kept_ports;
+    if ports.is_empty() {
+        return None;
+    }
     let message = format!(
         "the engine of {node} keeps {} for a task that is gone, so no other task gets it",
         list(ports)
     );
-    (!ports.is_empty()).then(|| Finding::fixed_by(node, message, NextCommand::up("restarts that engine")))
+    if host.text(ENGINE_RESTARTED).is_some() {
+        let help = format!("skep has restarted that engine before, so run `skep node reboot {node}`");
+        return Some(Finding::of(node, message, help));
+    }
+    Some(Finding::fixed_by(node, message, NextCommand::up("restarts that engine")))
 }
 
 #[cfg(test)]

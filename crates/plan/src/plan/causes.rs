@@ -10,9 +10,13 @@ use super::{Action, PhaseName, Repair, Step};
 use crate::cluster::causes::{is_curable, kept_ports};
 use crate::cluster::{ClusterView, Finding, NextCommand, Severity};
 
-/// Restarts the engines that keep ports for tasks that are gone.
+/// Restarts the engines that keep ports for tasks that are gone. Each gets one such restart between two boots.
 pub(super) fn free_ports(view: &ClusterView<'_>, draft: &mut Draft) {
     for finding in view.hosts.iter().filter_map(|(node, host)| kept_ports(node, host)) {
+        if finding.next.is_none() {
+            draft.plan.warn([finding]);
+            continue;
+        }
         let node = &finding.nodes[0];
         if !draft
             .phase(PhaseName::Engine)

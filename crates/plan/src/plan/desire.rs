@@ -101,6 +101,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     keys.extend(first_login::key(node));
     keys.extend(first_login::unwanted_settings(node));
     keys.push(super::group::key());
+    keys.push(Key::File(skep_agent::marks::ENGINE_RESTARTED.into()));
     keys.push(Key::File(super::volumes::OWN_PLUGINS.into()));
     keys.extend(clones::keys(choices));
     keys.extend(super::serve::keys());

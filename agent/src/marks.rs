@@ -1,0 +1,4 @@
+//! Empty files with which the agent remembers something until the next boot.
+
+/// skep has restarted the engine as a cure, and not for a new setting.
+pub const ENGINE_RESTARTED: &str = "/run/skep-engine-restarted";
