@@ -10,6 +10,7 @@ extern crate self as skep_plan;
 #[path = "../../../tests/world/world.rs"]
 mod world;
 
+pub mod checks;
 pub mod cluster;
 pub mod plan;
 pub mod rules;

@@ -27,7 +27,7 @@ fn lacks_ipv6(swarm: &SwarmSnapshot) -> bool {
 /// The warning for a network, if the managers have or get engine 29.
 pub fn ipv6_warning(network: &Network) -> Option<Finding> {
     let message = format!("{NO_IPV6}, so no task starts in `{}`", network.name());
-    let help = "take that subnet out of its file, and give the network a new name there; or keep the managers at Docker 28";
+    let help = "take that subnet out of its file, and give the network a new name there";
     has_ipv6(network).then(|| advice(message, help))
 }
 
@@ -40,7 +40,7 @@ pub(super) fn warnings(network: &Network, swarm: &SwarmSnapshot) -> Vec<Finding>
         let (name, engines) = (network.name(), known::listed(&engines));
         let message =
             format!("the encrypted network `{name}` carries no traffic between these engines: {engines}");
-        advice(message, known::pin("29.7.*", None))
+        advice(message, skep_plan::checks::engines::fixed_in("29.2.1", None))
     });
     ipv6_warning(network).filter(|_| lacks_ipv6(swarm)).into_iter().chain(parted).collect()
 }

@@ -2,8 +2,8 @@
 
 use skep_agent::resource::packages::version::{fits, is_older};
 use skep_inventory::model::{EngineSource, NodeName};
+use skep_plan::checks::engines::{fixed_in, way_to_newest};
 use skep_plan::plan::package_problem;
-use skep_plan::plan::upgrade::known::pin;
 use skep_plan::rules::{distribution, grouped, joined_or};
 
 use super::INFO;
@@ -70,7 +70,7 @@ fn version(subject: &InspectedHost<'_>) -> Option<Finding> {
         Some((29, 0..=2)) => Finding::note(format!(
             "Docker {version} refuses clients below API version 1.44, such as older dashboards and proxies"
         ))
-        .remedy(format!("29.3 and newer accept them again: {}", pin("29.7.*", [subject.host]))),
+        .remedy(fixed_in("29.3.0", Some(subject.host))),
         Some(_) => Finding::ok(format!("Docker {version}")),
     }))
 }
@@ -103,19 +103,14 @@ fn versions(case: &CheckInput<'_>) -> Vec<Finding> {
     }
     let mut minors: Vec<_> = groups.keys().map(|version| numbers(version)).collect();
     minors.dedup();
-    // Docker builds nothing older for Debian 13.
-    let (major, minor) = minors.iter().flatten().copied().fold((28, 5), Ord::max);
-    let newest = format!("{major}.{minor}");
     let listed: Vec<String> =
         groups.iter().map(|(version, nodes)| format!("{version} on {}", joined_or(nodes, ""))).collect();
     let listed = listed.join("; ");
     let finding = match (minors.len(), groups.len()) {
         (_, 1) => Finding::ok("all nodes have the same engine"),
         (1, _) => Finding::note(format!("the engines have slightly different versions: {listed}")),
-        _ => Finding::warning(format!("the engines have different versions: {listed}")).remedy(format!(
-            "for one version on all nodes, {}",
-            pin(&format!("{newest}.*"), case.view.hosts.values())
-        )),
+        _ => Finding::warning(format!("the engines have different versions: {listed}"))
+            .remedy(format!("for one version on all nodes, {}", way_to_newest(case.view.hosts.values()))),
     };
     vec![finding.seen(INFO, listed).about(nodes)]
 }

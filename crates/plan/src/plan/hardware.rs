@@ -298,7 +298,7 @@ fn waiting(unit: &str, settings: String) -> Resource {
 }
 
 /// The place for containerd's data, if the inventory has the engine's data on a listed disk.
-fn containerd_folder(inventory: &Inventory, node: &NodeName) -> Option<PathBuf> {
+pub(super) fn containerd_folder(inventory: &Inventory, node: &NodeName) -> Option<PathBuf> {
     let root = Path::new(inventory.engine.options.get("data-root")?.as_str()?);
     Some(inventory.hardware(node).disks.keys().find(|at| root.starts_with(at))?.join(containerd_root::NAME))
 }

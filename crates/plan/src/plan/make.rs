@@ -37,6 +37,7 @@ const PASSES: &[fn(&ClusterView<'_>, &mut Draft)] = &[
     obstacles::arrange,
     keep_to_limit,
     super::next_engine::warn_of_mixed_swarm,
+    super::next_engine::warn_of_images_that_stay,
     own_units::arrange,
     add_hooks,
     doubt_old_inventory,
@@ -126,7 +127,7 @@ fn old_data(phases: &BTreeMap<PhaseName, Vec<Step>>) -> Option<Finding> {
     let nodes: Vec<NodeName> = moving.iter().map(|(node, _)| node.clone()).collect();
     let (names, old) = (list(&nodes), first.from.join(OLD).display().to_string());
     let message = format!(
-        "all engine data of {names} are copied to the new directory, which may take long; the old data stay in {old}"
+        "the engine's data directory on {names} is copied to the new place, which may take long; the old data stay in {old}"
     );
     Some(Finding::new(&nodes, message, format!("once everything works, remove the old data: `rm -r {old}`")))
 }

@@ -1,15 +1,20 @@
 //! The engine that a node has after a plan: its release, and the store of its images.
 
+use std::path::Path;
+
 use serde_json::Value;
 use skep_agent::facts::engine::files::CLASSIC_DRIVERS;
+use skep_agent::host::engine_data::DEFAULT_DATA_ROOT;
 use skep_agent::resource::packages::version::plain;
 use skep_agent::resource::{Change, Key, Observed};
+use skep_base::words::list;
 use skep_inventory::model::NodeName;
 
 use super::draft::Draft;
 use super::swarm::SwarmAction;
 use super::upgrade::known::{self, NEWEST, Release, release};
-use super::{Action, Plan, Step};
+use super::{Action, Plan, Step, hardware};
+use crate::checks::engines::way_to_newest;
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE};
 use crate::rules::engine_options;
@@ -47,6 +52,16 @@ fn next_release(host: &Host, changes: &[&Change]) -> Option<Release> {
     }
 }
 
+/// The options after these changes. None if the file stays as it is, as in a plain restart.
+fn written_options(changes: &[&Change]) -> Option<Value> {
+    changes.iter().find_map(|change| match change {
+        Change::Daemon(change) if change.before != change.after => {
+            Some(serde_json::from_str(change.after.as_deref().unwrap_or_default()).unwrap_or_default())
+        }
+        _ => None,
+    })
+}
+
 /// The rule of moby's `daemon/image_store_choice.go`.
 fn chooses_containerd((major, ..): Release, options: &Value, host: &Host) -> bool {
     let names_classic = CLASSIC_DRIVERS.iter().any(|driver| options["storage-driver"] == *driver);
@@ -62,10 +77,7 @@ pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Optio
     let steps = || plan.steps().map(|(_, step)| step);
     steps().find(|step| step.node == *node)?;
     let (changes, options) = (changes(steps(), node), Value::from(engine_options::in_file(host)));
-    let written = changes.iter().find_map(|change| {
-        let Change::Daemon(change) = change else { return None };
-        Some(serde_json::from_str::<Value>(change.after.as_deref().unwrap_or_default()).unwrap_or_default())
-    });
+    let written = written_options(&changes);
     let now = running_release(host)
         .or_else(|| [DOCKER_ENGINE, ENGINE].iter().find_map(|it| release(plain(host.installed(it)?))))?;
     let (has, driver) = match host.engine() {
@@ -100,6 +112,34 @@ pub fn breaks_ipv6_subnets(hosts: &std::collections::BTreeMap<NodeName, Host>, p
     })
 }
 
+/// Warns of nodes that get a `data-root`, which the containerd store does not follow.
+pub(super) fn warn_of_images_that_stay(view: &ClusterView<'_>, draft: &mut Draft) {
+    let mut nodes = Vec::new();
+    for (node, host) in view.hosts {
+        let changes = changes(draft.phases.values().flatten(), node);
+        let Some(options) = written_options(&changes) else { continue };
+        let Some(root) = options["data-root"].as_str() else { continue };
+        let is_new_place =
+            root != DEFAULT_DATA_ROOT && host.facts.swarm_files.data_directory() != Path::new(root);
+        let has_containerd =
+            next_release(host, &changes).is_some_and(|next| chooses_containerd(next, &options, host));
+        if is_new_place && has_containerd && hardware::containerd_folder(view.inventory, node).is_none() {
+            nodes.push(node.clone());
+        }
+    }
+    if !nodes.is_empty() {
+        let message = format!(
+            "the images of {} do not follow `data-root`: containerd keeps them, by default in /var/lib/containerd",
+            list(&nodes)
+        );
+        draft.plan.warn([Finding::new(
+            &nodes,
+            message,
+            "list the disk under `disks` of each node, and skep moves them too",
+        )]);
+    }
+}
+
 /// Warns if nodes join a swarm whose engines do not fit together.
 pub(super) fn warn_of_mixed_swarm(view: &ClusterView<'_>, draft: &mut Draft) {
     let steps = || draft.phases.values().flatten();
@@ -117,7 +157,7 @@ pub(super) fn warn_of_mixed_swarm(view: &ClusterView<'_>, draft: &mut Draft) {
         false => return,
     };
     let message = format!("the swarm has engines of different versions: {}{effect}", known::listed(&engines));
-    let help = format!("for one version on all nodes, {}", known::pin("28.*", view.hosts.values()));
+    let help = format!("for one version on all nodes, {}", way_to_newest(view.hosts.values()));
     draft.plan.warn([Finding::new(&[], message, help)]);
 }
 

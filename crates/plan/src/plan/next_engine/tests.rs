@@ -90,3 +90,27 @@ fn a_swarm_that_is_mixed_from_the_start_gets_a_warning() {
     let ubuntu = warning("29.1.3").unwrap();
     assert!(ubuntu.message.contains("encrypted networks") && ubuntu.help().contains("source: docker"));
 }
+
+#[test]
+fn a_plain_restart_keeps_the_store() {
+    let mut world = World::new("home").manager("n1").engine("n1", engine("26.1.5", true));
+    let host = world.host_mut("n1");
+    let file = daemon::Observed { text: Some(ON.to_owned()), running: true, stale: false, written: vec![] };
+    host.observed.insert(Key::Daemon(()), Ok(Observed::Daemon(file)));
+    let restart = Step::change(&"n1".into(), Change::Daemon(daemon::Change::restart()));
+    assert_eq!(changes_to_containerd(&Plan::of(PhaseName::Engine, vec![restart]), &"n1".into(), host), None);
+}
+
+#[test]
+fn a_new_data_root_names_the_images_that_stay() {
+    for (version, root, warnings) in
+        [("29.8.0", "/srv/docker", 1), ("29.8.0", "/var/lib/docker", 0), ("26.1.5", "/srv/docker", 0)]
+    {
+        let world = World::new("home").manager("n1").engine("n1", engine(version, false));
+        let mut draft = Draft::default();
+        *draft.phase(PhaseName::Engine) =
+            plan(&json!({"data-root": root}).to_string()).phases.remove(0).steps.into();
+        warn_of_images_that_stay(&world.view(), &mut draft);
+        assert_eq!(draft.plan.warnings.len(), warnings, "{version} {root}");
+    }
+}

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use skep_agent::resource::packages::version::is_older;
 use skep_base::words::list;
 
+use crate::checks::engines::fixed_in;
 use crate::cluster::{Finding, Host};
 use crate::rules::distribution::DOCKER_ENGINE;
 
@@ -13,7 +14,7 @@ use crate::rules::distribution::DOCKER_ENGINE;
 pub(crate) type Release = (u32, u32, u32);
 
 /// The newest release that this file knows.
-pub(crate) const NEWEST: Release = (29, 7, 2);
+pub(crate) const NEWEST: Release = (29, 9, 0);
 
 /// What a swarm has that a release may break.
 #[derive(Debug, Clone, Copy, Default)]
@@ -43,7 +44,7 @@ pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Vec<Finding>
             "Docker {new} carries no traffic of encrypted networks to other versions (moby issue 51798), and this \
              swarm has {networks}"
         );
-        let help = format!("29.2.1 and newer do: {}", pin("29.7.*", uses.host));
+        let help = fixed_in("29.2.1", uses.host);
         found.push(Finding::error(message).remedy(help));
     }
     for (driver, gone) in [("aufs", (24, 0, 0)), ("overlay", (24, 0, 0)), ("devicemapper", (25, 0, 0))] {
@@ -72,17 +73,23 @@ pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Vec<Finding>
 /// What is wrong with a release in any swarm, and what to do.
 pub fn faults(release: Release, host: Option<&Host>) -> impl Iterator<Item = (&'static str, String)> {
     let all = [
-        ((29, 4, 2)..=(29, 4, 2), "breaks the network of 32-bit programs in containers", pin("29.7.*", host)),
+        (
+            (29, 4, 2)..=(29, 4, 2),
+            "breaks the network of 32-bit programs in containers",
+            fixed_in("29.4.3", host),
+        ),
         (
             (29, 6, 0)..=(29, 6, 2),
             "rejects a task if the registry refuses its login, although the node has the image",
-            pin("29.7.*", host),
+            fixed_in("29.7.0", host),
         ),
         (
-            (29, 0, 0)..=NEWEST,
+            (29, 0, 0)..=(29, 7, 2),
             "may lose the names of services after a short disconnection of a node (moby issue 53141)",
-            "`docker service update --force SERVICE` brings a name back; Docker 28 does not have this fault"
-                .to_owned(),
+            format!(
+                "`docker service update --force SERVICE` brings a name back. {}",
+                fixed_in("29.8.0", host)
+            ),
         ),
     ];
     all.into_iter()
@@ -146,6 +153,15 @@ mod tests {
         ] {
             assert_eq!(release(version), expected, "{version}");
         }
+    }
+
+    #[test]
+    fn advice_names_the_first_fix_and_holds_no_version() {
+        for (release, first) in [((29, 4, 2), "29.4.3"), ((29, 6, 1), "29.7.0"), ((29, 7, 2), "29.8.0")] {
+            let (_, help) = faults(release, None).next().unwrap();
+            assert!(help.contains(&format!("{first} and newer")) && !help.contains("version:"), "{help}");
+        }
+        assert_eq!(faults((29, 8, 0), None).chain(faults(NEWEST, None)).count(), 0);
     }
 
     #[test]

@@ -1,0 +1,3 @@
+//! Judgements that plans, the status and audits share. Unlike `rules`, the library does not export them.
+
+pub mod engines;
