@@ -51,7 +51,8 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
     let assignment = wanted.map(|wanted| Assignment::of(view, wanted, &[])).unwrap_or_default();
     draft.plan.warn(assignment.warnings(view));
     let mut steps = wanted.map(|wanted| assignment.first_steps(view, wanted)).unwrap_or_default();
-    for (node, host) in view.seen() {
+    // A host with Dropbear has a refusal of its own.
+    for (node, host) in view.seen().filter(|(_, host)| !super::dropbear::serves(host)) {
         let rechecks = !losers.is_empty() && host.facts.backup.is_some();
         let node = &node.name;
         let has = host.facts.backup.as_deref();

@@ -100,6 +100,10 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     let mut keys = engine::keys(inventory, &texts);
     keys.extend(first_login::key(node));
     keys.extend(first_login::unwanted_settings(node));
+    keys.extend(first_login::host_name::keys(node));
+    keys.extend(first_login::wanted(node, None).iter().map(Resource::key));
+    keys.extend(super::dropbear::keys(inventory, node));
+    keys.extend(super::greeting::keys());
     keys.push(super::group::key());
     keys.push(Key::File(skep_agent::marks::ENGINE_RESTARTED.into()));
     keys.push(Key::File(super::volumes::OWN_PLUGINS.into()));
@@ -129,7 +133,10 @@ pub(super) fn resources(
 ) -> (Vec<(PhaseName, Resource)>, Option<Problem>) {
     let mut part = engine::part(inventory, host, choices, texts);
     let problem = part.problem.take();
-    (want(inventory, node, &Traits::of(inventory, node, host), part, texts), problem)
+    let of_login = [super::greeting::wanted(host), first_login::wanted(node, Some(host))].concat();
+    let mut wanted = Vec::from_iter(of_login.into_iter().map(|resource| (PhaseName::FirstLogin, resource)));
+    wanted.extend(want(inventory, node, &Traits::of(inventory, node, host), part, texts));
+    (wanted, problem)
 }
 
 /// The resources that a system like that of `host` needs in the place of any node, for a bundle of its packages.
@@ -157,7 +164,7 @@ pub(super) fn template_errors(inventory: &Inventory, node: &Node) -> Vec<Templat
     texts.errors()
 }
 
-/// All resources of a node, in the order in which the node gets them.
+/// The resources of a node after those of its login, in the order in which the node gets them.
 fn want(
     inventory: &Inventory,
     node: &Node,
@@ -182,9 +189,7 @@ fn want(
     let (before, after) = if traits.engine_present { (Vec::new(), settings) } else { (settings, Vec::new()) };
 
     let fetching = part.ways.into_iter().chain(before);
-    let mut wanted: Vec<_> =
-        first_login::wanted(node).into_iter().map(phase(PhaseName::FirstLogin)).collect();
-    wanted.extend(fetching.map(phase(PhaseName::Packages)));
+    let mut wanted = Vec::from_iter(fetching.map(phase(PhaseName::Packages)));
     let mut packages = packages(inventory, node, traits);
     // All packages are installed at once if no repository has to be set up and no package removed before the engine's.
     if !traits.engine_present

@@ -1,5 +1,6 @@
 //! First logins to freshly flashed hosts, and their basic settings.
 
+pub(super) mod host_name;
 mod presets;
 
 use std::path::PathBuf;
@@ -13,7 +14,6 @@ use skep_base::words::list;
 use skep_inventory::SecretSource;
 use skep_inventory::model::{Login, Node, NodeName};
 
-use crate::cluster::membership::NodeStanding;
 use crate::cluster::{Cause, ClusterView, Finding, Host};
 use crate::plan::{Action, PhaseName, Plan, Step};
 
@@ -74,23 +74,28 @@ pub fn password_that_stays(node: &Node) -> Option<SecretSource> {
 }
 
 /// The resources of a freshly flashed node, in this order. What starts the image's setup wizard is removed last.
-pub(super) fn wanted(node: &Node) -> Vec<Resource> {
+/// Without a `host`, they are those that have to be observed.
+pub(super) fn wanted(node: &Node, host: Option<&Host>) -> Vec<Resource> {
     let Some(first) = &node.first_login else { return Vec::new() };
     let account = first
         .account
         .as_ref()
         .map(|name| Resource::Account(account::Desired { name: name.clone(), keys_of: first.user.clone() }));
     let basics = basics::Desired {
-        hostname: first.hostname.clone(),
+        hostname: host_name::wanted(node, host).cloned(),
         time_zone: first.time_zone.clone(),
         locale: first.locale.clone(),
     };
     let basics = (basics != basics::Desired::default()).then_some(Resource::Basics(basics));
-    // If the inventory itself logs in with a password, such logins stay allowed.
-    let keys_only = first.keys_only && node.login.password.is_none();
-    let sshd = keys_only
+    let cloud = host.and_then(|host| host_name::against_cloud_init(node, host));
+    let sshd = (takes_only_keys(node) && !host.is_some_and(super::dropbear::serves))
         .then(|| Resource::Sshd(sshd::Desired { name: SSHD_FILE.to_owned(), text: KEYS_ONLY.to_owned() }));
-    account.into_iter().chain(basics).chain(sshd).chain([Resource::Wizard(())]).collect()
+    account.into_iter().chain(cloud).chain(basics).chain(sshd).chain([Resource::Wizard(())]).collect()
+}
+
+/// If the inventory itself logs in with a password, such logins stay allowed.
+pub(super) fn takes_only_keys(node: &Node) -> bool {
+    node.first_login.as_ref().is_some_and(|first| first.keys_only) && node.login.password.is_none()
 }
 
 /// The key of skep's settings for the SSH server, if `keys_only: false` asks for a node without them.
@@ -130,23 +135,6 @@ pub fn passwords_owed(view: &ClusterView<'_>) -> Vec<Finding> {
         Finding::of(node, format!("the image's password of {node} may still be valid: {}", fault.cause), help)
     };
     view.owed.iter().map(finding).collect()
-}
-
-/// Warns of members that get another host name.
-pub(super) fn renamed_members(view: &ClusterView<'_>) -> Vec<Finding> {
-    let warning = |node: &Node| {
-        let (name, new) = (&node.name, node.first_login.as_ref()?.hostname.as_ref()?);
-        let old = &view.hosts.get(name)?.facts.system.hostname;
-        let is_member = matches!(view.membership().standing(name), NodeStanding::Member { .. });
-        (is_member && old != new).then(|| {
-            let message = format!(
-                "{name} gets the host name {new}, so tasks with the constraint `node.hostname == {old}` stop there"
-            );
-            let help = format!("to keep the host name, add `hostname: keep` to the `first_login` of {name}");
-            Finding::of(name, message, help)
-        })
-    };
-    view.chosen().filter_map(warning).collect()
 }
 
 /// Whether a login with a key works, but the image's password was not dealt with yet. False if this run has already
@@ -358,12 +346,12 @@ mod tests {
 
     #[test]
     fn a_member_gets_another_host_name_only_after_a_warning() {
-        assert_eq!(renamed_members(&boards(true).view()), [], "it is in no swarm");
+        assert_eq!(host_name::warnings(&boards(true).view()), [], "it is in no swarm");
         let mut world = World::new("home").manager("n1").swarm("c", Some("home"), &[("n1", Role::Manager)]);
         world.inventory.nodes[0].first_login = Some(wanted_of());
         for (hostname, warnings) in [("n1", 0), ("old", 1)] {
             world.facts_mut("n1").system.hostname = hostname.to_owned();
-            let found = renamed_members(&world.view());
+            let found = host_name::warnings(&world.view());
             assert_eq!(found.len(), warnings, "{hostname}");
             assert!(found.iter().all(|it| it.message.contains("`node.hostname == old`")), "{found:?}");
         }

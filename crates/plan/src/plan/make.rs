@@ -57,7 +57,7 @@ const WARNINGS: &[fn(&ClusterView<'_>) -> Vec<Finding>] = &[
     open_hosts::findings,
     first_login::passwords_owed,
     first_login::preset_passwords,
-    first_login::renamed_members,
+    first_login::host_name::warnings,
 ];
 
 /// Makes the plan that brings hosts and swarm from their present state to what the inventory wants.
@@ -74,6 +74,7 @@ pub fn make(view: &ClusterView<'_>) -> Plan {
 fn refuse_unfit_hosts(view: &ClusterView<'_>, draft: &mut Draft) {
     draft.plan.refusals.extend(validate::refusals(view));
     draft.plan.refusals.extend(pools::refusal(view));
+    draft.plan.refusals.extend(super::dropbear::refusals(view));
 }
 
 fn warn(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft) {
