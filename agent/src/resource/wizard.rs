@@ -1,5 +1,7 @@
 //! The setup steps of Armbian's first-login wizard, for hosts on which the wizard is not run.
 
+mod dietpi;
+
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -177,9 +179,7 @@ impl Kind for Wizard {
     fn describe(change: &Change) -> Description {
         if !change.passwords.is_empty() {
             let users = change.passwords.join(" and of ");
-            return Description::line(format!(
-                "replace the password of {users}, which may come from the presets on the SD card"
-            ));
+            return Description::line(format!("replace the password of {users}, which {}", origin(&users)));
         }
         let shown = |paths: &[PathBuf]| {
             paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ")
@@ -221,7 +221,7 @@ fn with_accept_env(text: &str) -> String {
 
 fn look(host: &Host) -> Result<Observed, Fault> {
     if host.metadata("/etc/armbian-release")?.is_none() {
-        return Ok(Observed::default());
+        return Ok(Observed { preset_users: preset_users(host), ..Observed::default() });
     }
     let config = host.read_text(SSHD_CONFIG)?.unwrap_or_default();
     let accepts = config.lines().any(|line| line.trim_start().starts_with("AcceptEnv "));
@@ -239,11 +239,12 @@ fn look(host: &Host) -> Result<Observed, Fault> {
     })
 }
 
-/// The users in [`PRESET_USERS`] whose password has not changed since.
+/// The users in [`PRESET_USERS`] whose password has not changed since, and that of DietPi if it has its published one.
 pub(crate) fn preset_users(host: &Host) -> Vec<String> {
     let is_unchanged = |noted: &&str| text(host, "/etc/shadow").lines().any(|line| line.starts_with(noted));
     let user = |noted: &str| Some(noted.split_once(':')?.0.to_owned());
-    text(host, PRESET_USERS).lines().filter(is_unchanged).filter_map(user).collect()
+    let of_dietpi = dietpi::is_open(host).then(|| dietpi::USER.to_owned());
+    text(host, PRESET_USERS).lines().filter(is_unchanged).filter_map(user).chain(of_dietpi).collect()
 }
 
 /// Whether [`PRESET_USERS`] names the user, whatever the password is now.
@@ -268,10 +269,17 @@ fn replace_password(user: &str, host: &Host) -> Result<(), Fault> {
     host.remove_file(&input).map(drop)
 }
 
+fn origin(user: &str) -> &'static str {
+    if user == dietpi::USER {
+        "is the published one of the image"
+    } else {
+        "may come from the presets on the SD card"
+    }
+}
+
 /// What plans and audits say about such a user.
 pub fn preset_password(user: &str) -> Problem {
-    let message =
-        format!("{user} may use sudo, with a password that may come from the presets on the SD card");
+    let message = format!("{user} may use sudo, with a password that {}", origin(user));
     let help =
         format!("on the host, set another one with `passwd {user}`, or lock it with `passwd -l {user}`");
     Problem { message, help }

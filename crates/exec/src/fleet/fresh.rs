@@ -11,7 +11,7 @@ use super::first_login::password::ARMBIAN;
 use super::session::HostSession;
 
 /// The users and published passwords of other images: Raspberry Pi OS until 2022, DietPi, Orange Pi, Ubuntu.
-const OTHER_IMAGES: [(&str, &str); 6] = [
+pub(super) const OTHER_IMAGES: [(&str, &str); 6] = [
     ("pi", "raspberry"),
     ("root", "dietpi"),
     ("dietpi", "dietpi"),

@@ -1,13 +1,15 @@
 # Gives the image's user another password if a known one opens the account, and remembers on the host that this is done.
-# Does the same for the accounts that Armbian's presets name. Known are the passwords in the input and in the presets.
+# Does the same for the accounts of other images, and for those that Armbian's presets name. Known are the passwords in
+# the input and in the presets.
 # The input follows the program, one value a line: the image's user, the file that remembers, the new password (empty:
-# none), a user to leave alone, skep's account (empty: none), the password for the other accounts, the three old passwords.
+# none), a user to leave alone, skep's account (empty: none), the password for the other accounts, the published
+# logins as words `USER:PASSWORD`, the three old passwords.
 use strict;
 use warnings;
 
 $ENV{PATH} .= ":/usr/sbin:/sbin";
 umask 077;
-chomp(my ($user, $note, $new, $needed, $account, $others_new, @old) = <DATA>);
+chomp(my ($user, $note, $new, $needed, $account, $others_new, $published, @old) = <DATA>);
 # If the input was cut short, the comparison would prove nothing.
 die "the old passwords did not arrive whole\n" if @old != 3;
 die "only root sees passwords\n" if $>;
@@ -41,6 +43,12 @@ my $has_presets = %others;
 # Armbian's wizard gives its user this group. It may have ended, and removed the presets, before skep came.
 my @admins = grep { $_ ne $user } -e "/etc/armbian-release" ? split(" ", (getgrnam("sudo"))[3] // "") : ();
 $others{$_} = 1 for @admins;
+my %published;
+for (split " ", $published) {
+    my ($name, $password) = split /:/;
+    push @{$published{$name}}, $password;
+}
+$others{$_} = 1 for grep { has_one_of($_, @{$published{$_}}) } keys %published;
 delete @others{$user, $needed};
 # The wizard may still be at work.
 my $is_early = $note eq $begun;
@@ -62,11 +70,13 @@ if (!$is_early && -e $marker) {
 # Only root sees the hash of /etc/shadow.
 sub hash_of { (getpwnam($_[0]))[1] // "*" }
 
-# Whether a known password opens the account, or none is needed.
-sub opens {
-    my $hash = hash_of($_[0]);
-    return $hash eq "" || grep { my $crypted = crypt($_, $hash); defined $crypted && $crypted eq $hash } @old;
+sub has_one_of {
+    my $hash = hash_of(shift);
+    return scalar grep { my $crypted = crypt($_, $hash); defined $crypted && $crypted eq $hash } @_;
 }
+
+# Whether a known password opens the account, or none is needed.
+sub opens { hash_of($_[0]) eq "" || has_one_of($_[0], @old, @{$published{$_[0]} // []}) }
 
 my $opened = opens($user);
 my %changes = map { $_ => $others_new } grep { opens($_) } keys %others;

@@ -9,6 +9,7 @@ use skep_ssh::Session;
 
 use super::password::{ARMBIAN, random, transition};
 use super::{command, tell};
+use crate::fleet::fresh::OTHER_IMAGES;
 use crate::fleet::session::HostSession;
 
 /// Exists on a host from the early change of root's password until the first login ends, or the host reboots.
@@ -79,6 +80,7 @@ fn program(
     let user = &first.user;
     let left = transition(user, &known.image);
     let others = known.new.clone().unwrap_or_else(random);
+    let published = OTHER_IMAGES.map(|(user, password)| format!("{user}:{password}")).join(" ");
     let lines = [
         user.as_str(),
         note,
@@ -86,6 +88,7 @@ fn program(
         known.needed.unwrap_or_default(),
         first.account.as_deref().unwrap_or_default(),
         others.expose_secret(),
+        &published,
         ARMBIAN,
         known.image.expose_secret(),
         left.expose_secret(),
@@ -138,7 +141,8 @@ mod tests {
             assert!(program.contains(real), "{real}");
             program.replacen(real, simulated, 1)
         });
-        let lines = ["pi", &path("notes/note"), new, needed, "bee", "other", "usual"];
+        let lines =
+            ["pi", &path("notes/note"), new, needed, "bee", "other", "dietpi:1234 ubuntu:ubuntu", "usual"];
         let input = [&lines[..], old].concat().join("\n");
         let bin = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
         let mut perl = Command::new("perl");
@@ -157,6 +161,13 @@ mod tests {
 
     fn outcome(said: &str, changed: Option<&str>, noted: bool) -> Outcome {
         Outcome { said: said.to_owned(), changed: changed.map(str::to_owned), noted }
+    }
+
+    #[test]
+    fn another_account_loses_only_its_published_password() {
+        let hashes = [("pi", "*"), ("dietpi", IMAGE), ("ubuntu", IMAGE)];
+        assert_eq!(run(&hashes, "", "new", "", &["x", "y"]).changed.as_deref(), Some("dietpi:other\n"));
+        assert_eq!(run(&hashes, "", "new", "dietpi", &["x", "y"]).changed, None);
     }
 
     #[test]
