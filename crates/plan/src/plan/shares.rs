@@ -60,23 +60,34 @@ pub(super) fn is_not_served(view: &ClusterView<'_>, node: &Node, at: &Path) -> b
 }
 
 /// The problem if a step will fail to mount a share, because another exports file of its server sets the
-/// root of NFSv4. Clients then do not find the share by its path, even if it is below that root.
+/// root of NFSv4. Clients then find only what is below that root, and by its path from there.
 pub(super) fn cannot_be_mounted(view: &ClusterView<'_>, node: &Node, change: &Change) -> Option<Problem> {
     use mount::Action::{Mount, Remount};
     let Change::Mount(mount::Change { at, action: Mount | Remount, .. }) = change else { return None };
-    let (share, _) = sharing::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at)?;
+    let (share, mount) = sharing::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at)?;
     let server = view.hosts.get(&share.server).filter(|_| share.elsewhere.is_none())?;
     let hides = |other: &&exports::Located| {
         other.entry.path != Path::new("/") && is_nfs4_root(&effective(&other.entry.options))
     };
     let exports::Located { file, line, entry } = server.exports()?.other.iter().find(hides)?;
     let (name, server, root, file) = (&share.name, &share.server, entry.path.display(), file.display());
-    Some(Problem {
-        message: format!("the share {name} is not mounted: {root} on {server} has `fsid=0`, which hides it"),
-        help: format!(
-            "remove `fsid=0` from {file}:{line} on {server}, run `exportfs -ra` there, then `skep up`"
+    // Other clients depend on that root, so the advice leaves it alone.
+    let (effect, help) = match share.path.strip_prefix(&entry.path).map(|below| Path::new("/").join(below)) {
+        Ok(remote) if mount.remote.starts_with(&remote) => return None,
+        Ok(remote) => {
+            ("changes its path", format!("write `remote: {}` in the `mount` of the share", remote.display()))
+        }
+        Err(_) => (
+            "hides it",
+            format!(
+                "give the share a path below that root: `path: {root}/{name}`, and `remote: /{name}` in its `mount`"
+            ),
         ),
-    })
+    };
+    let message = format!(
+        "the share {name} is not mounted: {root} on {server} has `fsid=0` ({file}:{line}), which {effect}"
+    );
+    Some(Problem { message, help })
 }
 
 /// Whether a path lies in an old mount that [`remove_old_mounts`] unmounts.

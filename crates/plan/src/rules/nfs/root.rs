@@ -53,7 +53,12 @@ fn hidden(subject: &InspectedHost<'_>, exports: &[Export], root: &Export) -> Vec
         let message =
             format!("{paths} {verb} hidden from NFSv4 clients by {}, which has `fsid=0`", top.display());
         let finding = hidden.iter().fold(finding(message), |finding, export| export.seen(finding));
-        root.seen(finding).remedy(without_fsid(root))
+        let help = if root.wanted {
+            without_fsid(root)
+        } else {
+            format!("export a path below {} instead; its other clients need that root", top.display())
+        };
+        root.seen(finding).remedy(help)
     };
     let mut findings: Vec<_> = mounted.iter().map(|export| judge(Finding::error, &[export])).collect();
     findings.extend((!others.is_empty()).then(|| judge(Finding::warning, &others)));
