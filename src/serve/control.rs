@@ -122,7 +122,7 @@ pub(crate) async fn rotate(sessions: &[&HostSession]) -> Result<(), Fault> {
     let Some(first) = sessions.first() else { return Ok(()) };
     let secrets = first.output_of(&script, MOST_PRINTED).await?;
     let replace = format!(
-        "set -e; cd {SETTINGS_FOLDER}; chgrp skep-serve .secret; chmod 640 .secret; sync .secret; mv .secret secret"
+        "set -e; cd {SETTINGS_FOLDER}; chgrp skep-serve .secret; chmod 640 .secret; sync -d .secret; mv .secret secret"
     );
     for session in sessions {
         session.send_file(&format!("{SETTINGS_FOLDER}/.secret"), &secrets).await?;

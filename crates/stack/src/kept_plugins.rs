@@ -14,7 +14,7 @@ pub const NOTE: &str = r#"set -e
 name=@NAME@ notes=@NOTES@
 mkdir -p "${notes%/*}"
 { grep -svxF "$name" "$notes" || true; echo "$name"; } >"$notes.new"
-sync "$notes.new"
+sync -d "$notes.new"
 mv "$notes.new" "$notes"
 "#;
 

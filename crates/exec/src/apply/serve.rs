@@ -153,7 +153,7 @@ impl Executor<'_> {
         // The user `skep-serve` must be able to enter this folder too.
         session.output_of(&format!("umask 022; mkdir -p $(dirname {AGENT})"), MOST_PRINTED).await?;
         session.send_file(&format!("{AGENT}.sent"), agent.bytes()).await?;
-        let text = "chmod 700 @AGENT@.sent && sync @AGENT@.sent && mv @AGENT@.sent @AGENT@";
+        let text = "chmod 700 @AGENT@.sent && sync -d @AGENT@.sent && mv @AGENT@.sent @AGENT@";
         self.serve_script(node, "install the agent of serve", text, &[]).await
     }
 

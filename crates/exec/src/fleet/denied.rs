@@ -4,7 +4,7 @@
 
 use thiserror::Error;
 
-use super::elevation::{SHELL, Tool};
+use super::elevation::{SHELL, Tool, after_question};
 use super::failure::{last_line, last_message};
 
 /// Why a login did not become root.
@@ -38,7 +38,7 @@ impl Denied {
 
     /// What the last message of a tool means.
     pub(super) fn by(tool: Tool, user: &str, stderr: &str, code: Option<u32>) -> Self {
-        let said = last_line(stderr);
+        let said = last_line(after_question(stderr));
         let has = |words: &[&str]| words.iter().any(|words| stderr.contains(words));
         let denied = match tool {
             Tool::Sudo => Self::by_sudo(user, &said, has),
@@ -53,7 +53,7 @@ impl Denied {
             ["not in the sudoers file", "may not run sudo", "is not allowed to run sudo", "I'm sorry"];
         Some(if has(&["a password is required", "interactive authentication is required"]) {
             Self::password(user, user)
-        } else if has(&["timed out reading password"]) {
+        } else if has(&["timed out reading password", "sudo: timed out", "sudo-rs: timed out"]) {
             let help = "run the same command again and type the password sooner";
             Self {
                 reason: DenialReason::LatePassword,

@@ -95,6 +95,12 @@ pub(super) fn asked_for(stderr: &str) -> Option<&str> {
     (is_name && !after.contains('\n')).then_some(owner)
 }
 
+/// What sudo has printed after its last question, which has no line end.
+pub(super) fn after_question(stderr: &str) -> &str {
+    let after = stderr.rsplit_once(QUESTION).and_then(|(_, rest)| rest.split_once(':'));
+    after.map_or(stderr, |(_, said)| said.trim_start_matches("] Password:"))
+}
+
 /// The text between the last two questions: a complaint about a password. Empty if the second question is a different
 /// one.
 pub(super) fn complaint(stderr: &str) -> Option<&str> {
@@ -106,6 +112,13 @@ pub(super) fn complaint(stderr: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_question_of_either_sudo_is_not_a_part_of_its_error() {
+        for question in ["", "skep-password-of-pi:", "[sudo: skep-password-of-pi:] Password: "] {
+            assert_eq!(after_question(&format!("{question}sudo: timed out")).trim(), "sudo: timed out");
+        }
+    }
 
     #[test]
     fn a_question_is_known_only_at_the_end_and_filled_in() {

@@ -120,7 +120,7 @@ impl Start<'_> {
             "read n || exit 1",
             "head -c $n | gunzip >$t || fail write $d",
             "echo \"$h  $t\" | sha256sum -c >/dev/null 2>&1 || fail checksum",
-            "chmod 700 $t && { sync $t 2>/dev/null || sync; } && mv -f $t $a || fail write $d",
+            "chmod 700 $t && { sync -d $t 2>/dev/null || sync; } && mv -f $t $a || fail write $d",
             "for o in $d/agent-*; do [ $o = $a ] || rm -f $o; done",
             // Removes what interrupted transfers have left. Newer files stay, since another skep may be sending an
             // agent now.

@@ -4,7 +4,7 @@ user=@USER@ folder=@FOLDER@ settings=@SSHD@ keys=@KEYS@
 fail() { echo "$1" >&2; exit 1; }
 put() { # TEXT FILE
     printf %s "$1" >"$2.new"
-    sync "$2.new"
+    sync -d "$2.new"
     mv "$2.new" "$2"
 }
 umask 022

@@ -23,7 +23,7 @@ agent=/proc/$PPID/exe
 
 put() { # MODE FROM TO
     install -m "$1" "$2" "$3.new"
-    sync "$3.new"
+    sync -d "$3.new"
     mv "$3.new" "$3"
 }
 (umask 022 && mkdir -p "${program%/*}" "${settings%/*}")

@@ -4,7 +4,7 @@ umask 077
 # The program of an older skep may not know the job. The agent has started this script.
 if ! cmp -s /proc/$PPID/exe @PROGRAM@; then
     install -m 700 /proc/$PPID/exe @PROGRAM@.new
-    sync @PROGRAM@.new
+    sync -d @PROGRAM@.new
     mv @PROGRAM@.new @PROGRAM@
 fi
 mkdir -p @JOBS@

@@ -10,7 +10,7 @@ for file in /var/lib/dbus/machine-id /etc/machine-id; do
     if [ -f $file ] && [ ! -L $file ]; then
         echo "$new" >$file.skep
         chmod 444 $file.skep
-        sync $file.skep
+        sync -d $file.skep
         mv -f $file.skep $file
     fi
 done

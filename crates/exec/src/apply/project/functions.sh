@@ -82,7 +82,7 @@ take_files() {
     for file in "$folder"/new/*; do
         [ -f "$file" ] || continue
         chmod 555 "$file"
-        sync "$file"
+        sync -d "$file"
         [ -f "$folder/files/${file##*/}" ] || mv "$file" "$folder/files"
     done
     rm -r "$folder/new"
@@ -90,9 +90,9 @@ take_files() {
 
 replace() {
     cat >"$folder/$1.new"
-    sync "$folder/$1.new"
+    sync -d "$folder/$1.new"
     mv "$folder/$1.new" "$folder/$1"
-    sync "$folder"
+    sync -d "$folder"
 }
 
 # Makes the version that was sent last the current one. The argument is its note.

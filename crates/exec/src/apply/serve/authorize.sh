@@ -4,7 +4,7 @@ set -eu
 line=@LINE@ note=@LOGIN_NOTE@ agent=@AGENT@
 if [ "$line" ]; then
     (umask 022 && mkdir -p "${note%/*}" && echo 'skep serve has a login to this node. Written by skep.' >"$note")
-    sync "$note"
+    sync -d "$note"
 fi
 umask 077
 mkdir -p ~root/.ssh
@@ -15,7 +15,7 @@ cp -p "$file" "$file.skep"
     grep -av "$own" "$file" || [ $? = 1 ]
     [ -z "$line" ] || echo "$line"
 } >"$file.skep"
-sync "$file.skep"
+sync -d "$file.skep"
 mv "$file.skep" "$file"
 # An earlier skep has copied such lines to the account of `first_login`. Its files are changed with its own rights.
 copied='^restrict[ ,].* skep-serve-login$'

@@ -39,7 +39,7 @@ for file in *; do
     esac
     [ "$mode" = 640 ] && group=skep-serve || group=root
     install -m "$mode" -g "$group" "$file" "$to/.new"
-    sync "$to/.new"
+    sync -d "$to/.new"
     mv "$to/.new" "$to/$file"
 done
 for file in $unwanted; do rm -f "$settings/$file" "$programs/$file"; done

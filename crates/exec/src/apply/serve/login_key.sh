@@ -7,7 +7,7 @@
     ssh-keygen -q -t ed25519 -N '' -C skep-serve-login -f .login
     chgrp skep-serve .login .login.pub
     chmod 640 .login .login.pub
-    sync .login .login.pub
+    sync -d .login .login.pub
     mv .login login-key
     mv .login.pub login-key.pub
 )

@@ -69,7 +69,7 @@ umask 077;
 mkdir $own;
 # The marker goes, and skep has to know the passwords that were in force.
 if (has_presets($marker) && text($marker) ne text("$own/presets")) {
-    system("cp $marker $own/presets.new && sync $own/presets.new && mv $own/presets.new $own/presets");
+    system("cp $marker $own/presets.new && sync -d $own/presets.new && mv $own/presets.new $own/presets");
 }
 exit if @ARGV;
 works() if `systemctl is-active $unit` =~ /^activ/;
