@@ -12,6 +12,7 @@ mod concurrent_runs;
 pub(crate) mod connections;
 mod cut_off;
 mod dialogue;
+mod due;
 pub(crate) mod end;
 pub(crate) mod execute;
 pub(crate) mod exit;

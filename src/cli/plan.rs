@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 
 use clap::Args;
 use skep_event::Command;
+use skep_plan::checks::due;
 use skep_plan::plan;
 use skep_view::report::Cue;
 
@@ -40,6 +41,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     fresh_boards::offer(&mut flow, &changed).await;
     let mut plan = plan::make(&flow.view());
     plan.warn(taken_out::warnings(flow.connections()).await);
+    plan.warn(due::findings(&flow.view()));
     crate::run::floating::check(flow.connections(), &stacks, &mut plan).await;
     let mut pending = show(&mut flow, plan).await;
     if let Some(plugins) = plugins::plan(flow.connections()).await {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use futures_util::future::join_all;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::plan::Plan;
 
 use crate::run::probes;
@@ -15,22 +16,29 @@ pub(crate) fn newcomers(plan: &Plan) -> impl Iterator<Item = NodeName> {
     plan.swarm_actions().filter(|(_, action)| action.makes_a_member()).map(|(node, _)| node.clone())
 }
 
-/// What stops containers on new members and on other members from reaching each other. Does nothing if no node has
-/// joined.
-pub(crate) async fn findings(run: &Run<'_>, fleet: &mut Fleet) -> Vec<Finding> {
-    if fleet.joined.is_empty() {
+/// What stops containers on the `joined` nodes and on other members from reaching each other.
+pub(crate) async fn findings(run: &Run<'_>, fleet: &mut Fleet, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
+    if joined.is_empty() {
         return Vec::new();
     }
     let view = run.view(fleet);
-    let reach = probes::reach::drive_newcomers(&view, &fleet.sessions, &fleet.joined).await;
-    let findings = skep_audit::joined::findings(&view, &reach, &fleet.joined);
+    // A join fails at the first closed port, and the user needs to know all of them.
+    let has_failed = |node| {
+        !matches!(view.membership().standing(node), NodeStanding::Member { .. } | NodeStanding::Unknown(_))
+    };
+    let reach = if joined.iter().any(has_failed) {
+        probes::reach::drive(&view, &fleet.sessions).await
+    } else {
+        probes::reach::drive_newcomers(&view, &fleet.sessions, joined).await
+    };
+    let findings = skep_audit::joined::findings(&view, &reach, joined);
     if findings.is_empty() {
         return findings;
     }
     // The command that opens a port depends on the packet filter of the host. Only an inspection, as in an audit, reads
     // that.
     inspect(run, fleet, &skep_audit::joined::concerned(&findings)).await;
-    skep_audit::joined::findings(&run.view(fleet), &reach, &fleet.joined)
+    skep_audit::joined::findings(&run.view(fleet), &reach, joined)
 }
 
 async fn inspect(run: &Run<'_>, fleet: &mut Fleet, nodes: &BTreeSet<NodeName>) {

@@ -11,6 +11,7 @@ pub(super) async fn remaining(
     connections: Connections<'_>,
     mut differences: Vec<Difference>,
 ) -> Vec<Finding> {
+    differences.retain(|difference| !difference.is_reported);
     if !differences.is_empty()
         && let Some(manager) = manager::of(connections.run, connections.fleet)
         && let Ok(swarm) = manager.task_snapshot().await

@@ -1,5 +1,6 @@
 //! Installs `skep serve` as the inventory says.
 
+mod checks;
 mod instructions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +11,7 @@ use skep_event::Command;
 use skep_exec::apply::Accounts;
 use skep_exec::apply::serve::{FileSources, Glibc, Programs, installed};
 use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::checks::due::Check;
 use skep_plan::cluster::{Finding, membership};
 use skep_plan::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, needs_agents};
 use skep_plan::plan::{Action, Plan, Step};
@@ -60,8 +62,12 @@ pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
     let setup = Setup::for_up(flow.connections()).await;
     let before = flow.accounts.clone();
     let went_well = setup.plan == Plan::default() || execute::whole(flow, setup.plan.clone()).await;
+    let is_untried = !setup.plan.is_empty() || checks::are_due(&flow.view());
+    if went_well && is_untried && flow.run.common.caller == Caller::User {
+        Box::pin(checks::run(flow)).await;
+    }
     // Also after a failure or Ctrl-C, because the next run no longer takes an installation for new.
-    setup.advise(flow.connections(), &installs_done(&setup.plan, &before, &flow.accounts)).await;
+    setup.advise(flow, &installs_done(&setup.plan, &before, &flow.accounts)).await;
     went_well
 }
 
@@ -161,8 +167,8 @@ impl Setup {
     }
 
     /// Prints what the user has to do next, and where a new page is.
-    async fn advise(&self, connections: Connections<'_>, installs: &[(&NodeName, Vec<String>)]) {
-        let Connections { run, fleet, .. } = connections;
+    async fn advise(&self, flow: &Workflow<'_>, installs: &[(&NodeName, Vec<String>)]) {
+        let Workflow { run, fleet, .. } = flow;
         let Some(policy) = run.inventory.serve.as_ref().map(|serve| &serve.policy) else { return };
         let is_new = self.installed.values().all(|has| !has.is_complete);
         let knows_server = self.installed.values().any(|has| has.sums.contains_key("git_hosts"));
@@ -183,7 +189,12 @@ impl Setup {
         }
         let is_about_page = |name: &String| name == "settings.json" || name.starts_with("page-");
         let changed = installs.iter().find(|(_, files)| is_new || files.iter().any(is_about_page));
-        if let Some(text) = changed.and_then(|(node, _)| page_address(run.inventory, node)) {
+        let with_new_page = match flow.checked.get(&Check::Page).map(Vec::as_slice) {
+            Some([_, ..]) => None,
+            Some([]) if Check::Page.is_due(&flow.view()) => policy.on.first(),
+            _ => changed.map(|(node, _)| *node),
+        };
+        if let Some(text) = with_new_page.and_then(|node| page_address(run.inventory, node)) {
             run.note(&text);
         }
     }

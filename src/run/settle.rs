@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use skep_base::words::list;
 use skep_event::Event;
 use skep_exec::apply::any_failed;
+use skep_plan::checks::due::Check;
 use skep_plan::cluster::health::Health;
 use skep_plan::cluster::quorum::{self, quorum};
 use skep_plan::cluster::{ClusterView, Finding, membership, waits};
@@ -13,8 +14,8 @@ use skep_plan::plan::{self, Plan};
 use skep_plan::rules::nfs;
 use tokio::time::sleep;
 
-use crate::run::joined;
 use crate::run::workflow::Workflow;
+use crate::run::{due, joined};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -141,20 +142,27 @@ pub(super) async fn verify(
         return false;
     }
     let Differences { lasting, mut passing, aside } = settled_differences(flow, differences).await;
-    passing.extend(joined::findings(&flow.run, &mut flow.fleet).await);
+    let newcomers = flow.fleet.joined.clone();
+    let closed = joined::findings(&flow.run, &mut flow.fleet, &newcomers).await;
+    if !closed.is_empty() {
+        due::note(flow, Check::Ports, &closed);
+    }
+    passing.extend(closed);
     for (node, host) in flow.view().seen().filter(|(node, _)| flow.run.choices.includes(&node.name)) {
         passing.extend(plan::shares::judge(flow.run.inventory, node, host, nfs::stale_mounts));
     }
     if any_failed(&flow.accounts) {
         passing.extend(quorum::left_even(flow.view().membership().managers()));
     }
+    let is_whole = lasting.is_empty() && passing.is_empty();
+    // What an earlier run has found holds up no deployment.
+    passing.extend(Box::pin(due::try_network_again(flow)).await);
     // The plan has already shown what cannot be done, and the summary will show which nodes failed.
     let is_fine =
         !any_failed(&flow.accounts) && lasting.is_empty() && aside.is_empty() && flow.differences.is_empty();
     if is_fine || !passing.is_empty() {
         (flow.run.sink)(Event::Verified { findings: passing.clone() });
     }
-    let is_whole = lasting.is_empty() && passing.is_empty();
     flow.findings = [aside, lasting, passing].concat();
     is_whole
 }

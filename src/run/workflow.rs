@@ -1,6 +1,6 @@
 //! What all commands that change hosts or services do: connect, read, ask, sum up.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use skep_docker::SwarmSnapshot;
@@ -10,6 +10,7 @@ use skep_exec::apply::{self, Accounts};
 
 use skep_gate::{Allowed, Decision, Difference, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::checks::due::Check;
 use skep_plan::cluster::{ClusterView, Finding};
 use skep_plan::plan::Plan;
 use skep_view::report::Cue;
@@ -20,7 +21,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::manager;
 use crate::run::options::Common;
-use crate::run::{Fleet, Run, ask, cut_off, exit, outcome, own_texts};
+use crate::run::{Fleet, Run, ask, cut_off, due, exit, outcome, own_texts};
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";
@@ -34,6 +35,8 @@ pub(crate) struct Workflow<'a> {
     pub(crate) findings: Vec<Finding>,
     /// What was not as its plan had promised. A later plan may end that.
     pub(crate) differences: Vec<Difference>,
+    /// The results of the checks that stay due if they fail.
+    pub(crate) checked: BTreeMap<Check, Vec<Finding>>,
     /// Whether the run has tried to bring a node back into the overlay networks. It does that once.
     pub(crate) has_tried_restart: bool,
     /// The IDs of the tasks whose placed files the run has changed.
@@ -59,6 +62,7 @@ impl<'a> Workflow<'a> {
             accounts: Accounts::new(),
             findings: Vec::new(),
             differences: Vec::new(),
+            checked: BTreeMap::new(),
             has_tried_restart: false,
             stale_tasks: BTreeSet::new(),
             code: None,
@@ -213,6 +217,11 @@ impl<'a> Workflow<'a> {
     /// Ends a run that is about all nodes. If some were not reached, the exit code says so.
     pub(crate) async fn end_for_all(mut self) -> u8 {
         Box::pin(cut_off::cure(&mut self)).await;
+        // A reboot is the advice for blocked overlay networks.
+        if self.run.command == Command::NodeReboot && self.code == Some(exit::OK) {
+            Box::pin(due::try_network_again(&mut self)).await;
+        }
+        Box::pin(due::keep(&mut self)).await;
         let differences = std::mem::take(&mut self.differences);
         let differences = Box::pin(outcome::remaining(self.connections(), differences)).await;
         let code = self.run.finish_with(&self.result(), differences);

@@ -1,5 +1,7 @@
 //! Whether nodes that have just joined the swarm and the other nodes can reach each other.
 
+mod ufw;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::facts::inspection::Network;
@@ -22,6 +24,8 @@ const OF_EACH: &[&Check] = &[&swarm::underlay::UNDERLAY, &engine::pools::POOLS];
 pub fn findings(view: &ClusterView<'_>, reach: &Reach, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
     let hosts = inspected(view.hosts);
     let view = ClusterView { hosts: &hosts, ..view.clone() };
+    let (mut merged, reach) = ufw::explain(&view, reach);
+    let reach = &reach;
     let unreachable = &BTreeMap::new();
     let case =
         CheckInput { plan: None, view: &view, unreachable, reach: Some(reach), deep: None, services: None };
@@ -30,7 +34,6 @@ pub fn findings(view: &ClusterView<'_>, reach: &Reach, joined: &BTreeSet<NodeNam
     let is_new = |verdict: &Finding| verdict.nodes.iter().any(|node| joined.contains(node));
     let verdicts = examine(BETWEEN).into_iter().chain(examine(OF_EACH).into_iter().filter(is_new));
     let errors = verdicts.filter(|verdict| verdict.severity == Severity::Error);
-    let mut merged: Vec<Finding> = Vec::new();
     for error in errors {
         match merged.iter_mut().find(|known| known.message == error.message) {
             Some(known) => {
@@ -41,8 +44,7 @@ pub fn findings(view: &ClusterView<'_>, reach: &Reach, joined: &BTreeSet<NodeNam
             None => merged.push(error),
         }
     }
-    // No node joins in the next run, so that run does not try this again.
-    merged.into_iter().map(|error| error.remedy("then run `skep audit` to try it again")).collect()
+    merged
 }
 
 /// The nodes that findings are about.

@@ -4,10 +4,11 @@
 use skep_agent::resource::Change;
 use skep_base::words::count;
 use skep_inventory::model::NodeName;
+use skep_plan::checks::due;
 use skep_plan::plan::Plan;
 use skep_plan::rules::SKEP_UP;
 
-use super::{Check, CheckInput, Family, Finding};
+use super::{Check, CheckInput, Family, Finding, Severity};
 
 pub(super) const OPEN_STEPS: Check = Check {
     id: "open-steps",
@@ -15,15 +16,23 @@ pub(super) const OPEN_STEPS: Check = Check {
     title: "`skep up` has nothing to change on the node",
     explanation: "The check makes the plan that `skep plan` shows, without stacks and plugins. Steps for a node \
         are a note, because other checks say whether a difference does harm. It is also a note if the plan is \
-        refused, or cannot do something on the node. Hooks do not count.",
+        refused, or cannot do something on the node. Hooks do not count. It is a warning if something that \
+        `skep up` has tried, such as a login of `skep serve`, has failed and has not worked since.",
     examine,
 };
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    case.each(|subject| {
+    let mut findings = case.each(|subject| {
         let node = &subject.node.name;
         case.plan.filter(|_| case.view.choices.includes(node)).map(|plan| judge(plan, node))
-    })
+    });
+    let failed = due::findings(case.view).into_iter().filter(|finding| case.view.choices.concerns(finding));
+    findings.extend(
+        failed.map(|finding| {
+            finding.counted_as(Severity::Warning).seen("the labels of the swarm", "skep.due.*")
+        }),
+    );
+    findings
 }
 
 /// Warns of a change that `skep up` has left to make. `state` says what is wrong until then.

@@ -6,3 +6,4 @@ pub mod apply;
 pub mod content;
 pub mod download;
 pub mod fleet;
+pub mod overlay;

@@ -71,29 +71,51 @@ pub struct Difference {
     /// The node that the overlay networks have lost, if a restart of its engine may end the difference.
     cut_off: Option<NodeName>,
     suspects: Vec<NodeName>,
+    /// Whether it is about the packets of overlay networks.
+    pub is_of_overlay: bool,
+    /// Whether a step has failed with it, so that the user has seen it.
+    pub is_reported: bool,
 }
 
 impl From<Finding> for Difference {
     fn from(finding: Finding) -> Self {
-        Self { finding, service: None, cut_off: None, suspects: Vec::new() }
+        Self {
+            finding,
+            service: None,
+            cut_off: None,
+            suspects: Vec::new(),
+            is_of_overlay: false,
+            is_reported: false,
+        }
     }
 }
 
 impl Difference {
+    /// A finding about the paths through overlay networks.
+    pub fn of_paths(finding: Finding) -> Self {
+        Self { is_of_overlay: true, ..finding.into() }
+    }
+
+    /// The same after a step has failed with it.
+    #[must_use]
+    pub fn already_reported(self) -> Self {
+        Self { is_reported: true, ..self }
+    }
+
     /// Packets of overlay networks do not pass on these paths. None if there are none. The plan has `restarted` some engines.
     pub fn of_overlay(blocked: &BTreeSet<Path>, restarted: &BTreeSet<NodeName>) -> Option<Self> {
         let suspects = overlay::common_ends(blocked).into_iter().cloned().collect();
         Some(Self {
             suspects,
             cut_off: overlay::cut_off(blocked, restarted),
-            ..overlay::blocked(blocked)?.into()
+            ..Self::of_paths(overlay::blocked(blocked)?)
         })
     }
 
     /// The same if all these paths end at the only manager. It has no suspect, because only the restart of a worker helps.
     pub fn of_lost_manager(blocked: &BTreeSet<Path>, only_manager: &NodeName) -> Option<Self> {
         let (worker, finding) = overlay::manager_is_lost(blocked, only_manager)?;
-        Some(Self { cut_off: Some(worker), ..finding.into() })
+        Some(Self { cut_off: Some(worker), ..Self::of_paths(finding) })
     }
 
     /// The nodes at which all blocked paths end.

@@ -1,3 +1,4 @@
 //! Judgements that plans, the status and audits share. Unlike `rules`, the library does not export them.
 
+pub mod due;
 pub mod engines;

@@ -13,6 +13,7 @@ use jiff::{SignedDuration, Timestamp};
 use skep_agent::host::Fault;
 use skep_docker::SwarmSnapshot;
 use skep_inventory::model::NodeName;
+use skep_plan::checks::due;
 use skep_plan::cluster::health::{FindingKind, Health};
 use skep_plan::cluster::{
     BACKUP_LABEL, ClusterView, Finding, NextCommand, Severity, hardware, open_hosts, volume_labels,
@@ -82,6 +83,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
         firewall::outdated(view)
             .into_iter()
             .chain(plan::floating::outdated(view))
+            .chain(due::findings(view))
             .map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)),
     );
     problems.extend(open_hosts::now(view).iter().map(|open| {

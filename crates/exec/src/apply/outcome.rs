@@ -20,6 +20,7 @@ use super::overlay::{AFTER_A_JOIN, AFTER_A_RESTART};
 use super::sightings::Sightings;
 use super::stack::compare::{Comparer, unknown};
 use super::{Executor, any_failed, locked};
+use crate::overlay::try_paths;
 
 /// What an executor knows for its comparisons.
 #[derive(Default)]
@@ -38,6 +39,8 @@ pub(super) struct Baseline {
     blocked_before: Mutex<BTreeSet<Path>>,
     /// Set while the workers do not look for their only manager. This stops no plan, because the next restart of a worker ends it.
     lost_manager: Mutex<Option<Difference>>,
+    /// What the last try of the overlay networks has found.
+    last_try: Mutex<Option<Difference>>,
     pub(super) sightings: Sightings,
 }
 
@@ -110,7 +113,7 @@ impl Executor<'_> {
         if !nodes.is_empty() && self.baseline.promises.get().is_some() {
             let members = self.sessions.keys().cloned().collect();
             let senders = self.in_the_swarm(nodes).await;
-            let tried = self.try_paths(&senders, &members).await;
+            let tried = try_paths(self.sessions, &senders, &members).await;
             *locked(&self.baseline.blocked_before) = tried.blocked;
         }
     }
@@ -155,7 +158,7 @@ impl Executor<'_> {
         let switches_off = self.plan.steps().any(|(_, step)| step.action == Action::PowerOff);
         let is_unfinished = locked(&self.accounts).values().any(|account| account.stopped);
         if switches_off || is_unfinished || any_failed(&locked(&self.accounts)) {
-            return Vec::new();
+            return Vec::from_iter(locked(&self.baseline.last_try).take().map(Difference::already_reported));
         }
         let Some((_, last)) = self.plan.steps().last() else { return Vec::new() };
         self.baseline.expect_all_paths();
@@ -170,7 +173,9 @@ impl Executor<'_> {
     async fn compare(&self, node: &NodeName, moment: Moment) -> Vec<Difference> {
         let mut differences = self.compare_services(node, moment).await;
         if moment == Moment::AllAreBack {
-            differences.extend(self.compare_paths(node).await);
+            let of_paths = self.compare_paths(node).await;
+            locked(&self.baseline.last_try).clone_from(&of_paths);
+            differences.extend(of_paths);
             for (own, note) in &self.baseline.projects {
                 differences
                     .extend(Box::pin(self.await_project(own, note)).await.into_iter().map(Difference::from));
@@ -209,7 +214,7 @@ impl Executor<'_> {
             Ok(members) => members,
             // Without a leader before the plan, a later plan may bring one.
             Err(_) if self.baseline.promises.get().is_none() => return None,
-            Err(fault) => return Some(overlay::untried(&fault.cause).into()),
+            Err(fault) => return Some(Difference::of_paths(overlay::untried(&fault.cause))),
         };
         let up = names(members.iter().filter(|member| !member.is_down()));
         let senders = &changed & &up;

@@ -8,9 +8,9 @@ pub fn way_to_newest<'h>(hosts: impl IntoIterator<Item = &'h Host>) -> String {
     let (of_docker, others): (Vec<_>, Vec<_>) =
         hosts.into_iter().partition(|host| host.installed(DOCKER_ENGINE).is_some());
     let commands = match (&of_docker[..], &others[..]) {
-        ([_, ..], []) => "`skep upgrade`",
+        ([_, ..], []) => "`skep upgrade engine`",
         ([], [_, ..]) => "`skep up --replace-engine`",
-        _ => "`skep up --replace-engine`, then `skep upgrade`",
+        _ => "`skep up --replace-engine`, then `skep upgrade engine`",
     };
     format!("write `engine: {{source: docker}}` without a `version`, and run {commands}")
 }

@@ -1,0 +1,80 @@
+//! Tries the checks again that have failed in earlier runs, and keeps the results of this run in the swarm.
+
+use std::collections::BTreeSet;
+
+use skep_exec::apply::ask_engine;
+use skep_exec::overlay::try_paths;
+use skep_inventory::model::NodeName;
+use skep_plan::checks::due::{Check, label_value};
+use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::cluster::{Finding, overlay};
+
+use crate::run::failure::Failure;
+use crate::run::joined;
+use crate::run::workflow::Workflow;
+
+/// A single packet may get lost.
+const TRIES: usize = 3;
+
+/// Notes the result of a check. It has not passed while a node is missing in it.
+pub(super) fn note(flow: &mut Workflow<'_>, check: Check, findings: &[Finding]) {
+    let is_complete = flow.run.inventory.nodes.iter().all(|node| flow.fleet.hosts.contains_key(&node.name));
+    if is_complete || !findings.is_empty() {
+        flow.checked.insert(check, findings.to_vec());
+    }
+}
+
+/// Tries the ports and the overlay networks of all members, if that is due. Returns what still fails.
+pub(super) async fn try_network_again(flow: &mut Workflow<'_>) -> Vec<Finding> {
+    let mut found = Vec::new();
+    if Check::Ports.is_due(&flow.view()) && !flow.checked.contains_key(&Check::Ports) {
+        let members = members(flow);
+        found = joined::findings(&flow.run, &mut flow.fleet, &members).await;
+        note(flow, Check::Ports, &found);
+    }
+    if Check::Overlay.is_due(&flow.view()) && !flow.differences.iter().any(|one| one.is_of_overlay) {
+        let blocked = Vec::from_iter(blocked_paths(flow).await);
+        note(flow, Check::Overlay, &blocked);
+        found.extend(blocked);
+    }
+    found.retain(|finding| flow.run.choices.concerns(finding));
+    found
+}
+
+fn members(flow: &Workflow<'_>) -> BTreeSet<NodeName> {
+    let view = flow.view();
+    let is_member =
+        |node: &&NodeName| matches!(view.membership().standing(node), NodeStanding::Member { .. });
+    view.hosts.keys().filter(is_member).cloned().collect()
+}
+
+async fn blocked_paths(flow: &Workflow<'_>) -> Option<Finding> {
+    let members = members(flow);
+    let mut last = None;
+    for _ in 0..TRIES {
+        last = Some(overlay::blocked(&try_paths(&flow.fleet.sessions, &members, &members).await.blocked)?);
+    }
+    last
+}
+
+/// Writes the labels of the checks whose results have changed.
+pub(super) async fn keep(flow: &mut Workflow<'_>) {
+    let blocked = flow.differences.iter().rfind(|difference| difference.is_of_overlay);
+    flow.checked.extend(blocked.map(|difference| (Check::Overlay, vec![difference.finding.clone()])));
+    let view = flow.view();
+    let Some(manager) = view.manager() else { return };
+    for (check, findings) in &flow.checked {
+        let value = label_value(findings);
+        if value.as_ref() == check.stored(&view) {
+            continue;
+        }
+        let written = ask_engine(&flow.fleet.sessions, &manager, async |engine| match &value {
+            Some(value) => engine.label_swarm(check.label(), value).await,
+            None => engine.unlabel_swarm(check.label()).await,
+        });
+        if let Err(fault) = written.await {
+            let message = format!("the status will not know the result of this run's checks: {fault}");
+            flow.run.print_failure(&Failure::failed(message).help("run `skep audit`"));
+        }
+    }
+}
