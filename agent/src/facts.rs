@@ -73,7 +73,7 @@ pub struct Facts {
     /// The paths below which the host has files from the user's computer.
     #[serde(default)]
     pub placed: Vec<PathBuf>,
-    /// Exports and mounts, if a plan depends on them. An audit has them in its [`Inspection`] instead.
+    /// Exports and mounts, if a plan or a status depends on them. An audit has them in its [`Inspection`] instead.
     #[serde(default)]
     pub shares: Option<Box<inspection::Nfs>>,
     /// Networks and name servers that container networks must not overlap. An audit has them in its [`Inspection`]
@@ -154,11 +154,12 @@ impl Facts {
         })
     }
 
-    /// Adds what the host uses. `run` is the command that holds its run lock.
+    /// Adds what the host uses, and whether its NFS servers answer. `run` is the command that holds its run lock.
     #[must_use]
     pub fn with_usage(self, host: &Host, run: Option<String>) -> Self {
         let usage = Usage { run, ..Usage::read(host, self.swarm_files.data_directory()) };
-        Self { usage: Some(Box::new(usage)), ..self }
+        let shares = self.shares.or_else(|| inspection::nfs::outage::read(host).map(Box::new));
+        Self { usage: Some(Box::new(usage)), shares, ..self }
     }
 
     /// Exports and mounts. None if they were not read.

@@ -9,6 +9,7 @@ use futures_util::future::{LocalBoxFuture, join_all};
 use jiff::Timestamp;
 use skep_agent::facts::{Engine, Facts};
 use skep_agent::host::{Fault, Host, unix_ms};
+use skep_agent::resource::{Key, Observed};
 use skep_agent::wire::{self, Answer, Reply};
 use skep_base::words::shortened;
 use skep_exec::fleet::agent_commands::{AgentCommands, Answers};
@@ -74,9 +75,9 @@ impl Nodes {
         let (asked_ms, mut hosts, mut faults) = (unix_ms(), BTreeMap::new(), BTreeMap::new());
         for (name, read) in join_all(looks).await {
             match read {
-                Ok(facts) => {
+                Ok(Report { facts, observed }) => {
                     let clock_offset_ms = facts.clock.unix_ms - asked_ms;
-                    hosts.insert(name, cluster::Host { facts, observed: BTreeMap::new(), clock_offset_ms });
+                    hosts.insert(name, cluster::Host { facts, observed, clock_offset_ms });
                 }
                 Err(fault) => drop(faults.insert(name, fault)),
             }
@@ -183,6 +184,12 @@ fn inventory(settings: &Settings, known: Vec<KnownNode>) -> Inventory {
     }
 }
 
+/// What a node has answered.
+struct Report {
+    facts: Facts,
+    observed: BTreeMap<Key, Result<Observed, Fault>>,
+}
+
 /// Why a node was not read.
 enum Missed {
     NoAnswer(Fault),
@@ -221,7 +228,7 @@ impl NodeReader {
         Self { target, options, is_own, agent: None, session: Mutex::default(), refusal: None, thread: None }
     }
 
-    async fn read(&mut self, limit: Duration) -> Result<Facts, Fault> {
+    async fn read(&mut self, limit: Duration) -> Result<Report, Fault> {
         let deadline = Instant::now() + limit;
         // That leaves time to read the own node without a login.
         self.target.connect_timeout = Some(if self.is_own { limit / 2 } else { limit });
@@ -237,7 +244,7 @@ impl NodeReader {
         })
     }
 
-    async fn over_login(&mut self) -> Result<Facts, Fault> {
+    async fn over_login(&mut self) -> Result<Report, Fault> {
         if let Some(refusal) = self.refusal.as_ref().filter(|refusal| Instant::now() < refusal.next_try) {
             return Err(refusal.fault.clone());
         }
@@ -268,7 +275,7 @@ impl NodeReader {
     }
 
     /// If this is cancelled, the connection ends. So no look gets the late answer to another.
-    async fn ask_agent(&mut self) -> Result<Facts, Missed> {
+    async fn ask_agent(&mut self) -> Result<Report, Missed> {
         if let Some(mut agent) = self.agent.take()
             && let Some(facts) = agent.facts().await
         {
@@ -282,11 +289,11 @@ impl NodeReader {
     }
 
     /// The unit hides the engine's process and files from this user, but its socket answers.
-    async fn without_login(&mut self) -> Option<Facts> {
+    async fn without_login(&mut self) -> Option<Report> {
         let read = || Facts { engine: Engine::ask(&Host::real()), ..skep_agent::server::look::facts() };
         let facts = self.thread.get_or_insert_with(|| spawn_blocking(read)).await;
         self.thread = None;
-        facts.ok()
+        Some(Report { facts: facts.ok()?, observed: BTreeMap::new() })
     }
 }
 
@@ -331,11 +338,13 @@ impl RunningAgent {
     }
 
     /// None if the connection is lost.
-    async fn facts(&mut self) -> Option<Facts> {
+    async fn facts(&mut self) -> Option<Report> {
         self.exec.stdin.write_all(b"\n").await.ok()?;
         self.exec.stdin.flush().await.ok()?;
         match frames::receive::<Reply>(&mut self.exec.stdout).await.ok()??.body {
-            Answer::Survey { facts, .. } => Some(*facts),
+            Answer::Survey { facts, observed } => {
+                Some(Report { facts: *facts, observed: observed.into_iter().collect() })
+            }
             _ => None,
         }
     }

@@ -28,7 +28,7 @@ pub struct Observed {
     pub load: String,
     /// `UnitFileState`: `enabled`, `disabled`, `static`, …; empty if the unit has no file.
     pub enabled: String,
-    /// `ActiveState`: `active`, `inactive`, `failed`, ….
+    /// `ActiveState`: `active`, `inactive`, `failed`, …. An engine that waits for other units is `activating` too.
     pub active: String,
     /// Whether it is masked only because its package was removed. The next package with this unit unmasks it.
     #[serde(default)]
@@ -51,6 +51,12 @@ pub struct Change {
     pub before: Observed,
 }
 
+/// Whether systemd will start a unit once the units before it are done.
+fn is_queued(host: &Host, name: &str) -> bool {
+    let jobs = host.run("systemctl", &["list-jobs", "--no-legend", "--", name]);
+    jobs.is_ok_and(|jobs| jobs.stdout.split_whitespace().any(|word| word == "start"))
+}
+
 impl Kind for Unit {
     type Key = String;
     type Desired = Desired;
@@ -66,10 +72,13 @@ impl Kind for Unit {
         let units: Vec<&str> = keys.iter().map(String::as_str).collect();
         let states = systemd::show(host, &units, "LoadState,UnitFileState,ActiveState")?;
         let observed = states.into_iter().zip(keys).map(|(mut state, name)| {
+            let load = state.remove("LoadState").unwrap_or_default();
+            let active = state.remove("ActiveState").unwrap_or_default();
+            let may_wait = name == "docker.service" && load == "loaded" && active == "inactive";
             Ok(Observed {
-                load: state.remove("LoadState").unwrap_or_default(),
+                load,
                 enabled: state.remove("UnitFileState").unwrap_or_default(),
-                active: state.remove("ActiveState").unwrap_or_default(),
+                active: if may_wait && is_queued(host, name) { "activating".to_owned() } else { active },
                 masked_by_package: host.metadata(format!("{MASKED_BY_PACKAGES}/{name}"))?.is_some(),
             })
         });

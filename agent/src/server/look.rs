@@ -5,8 +5,10 @@ use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use super::{Streams, lock};
-use crate::facts::{Facts, OwnMounts};
+use crate::facts::Facts;
 use crate::host::Host;
+use crate::marks::ENGINE_RESTARTED;
+use crate::resource::{self, Key};
 use crate::wire::{Answer, Reply, frame};
 
 /// Says hello, and answers each line with an [`Answer::Survey`] until the input ends.
@@ -15,7 +17,9 @@ pub(super) fn look() -> io::Result<()> {
     streams.hello()?;
     for byte in BufReader::new(streams.input).bytes() {
         if byte? == b'\n' {
-            let body = Answer::Survey { facts: Box::new(facts()), observed: Vec::new() };
+            let keys = [Key::Unit("docker.service".to_owned()), Key::File(ENGINE_RESTARTED.into())];
+            let observed = keys.iter().cloned().zip(resource::observe(&keys, &Host::real())).collect();
+            let body = Answer::Survey { facts: Box::new(facts()), observed };
             frame::write(&mut streams.output, &Reply { id: 0, body })?;
         }
     }
@@ -27,6 +31,9 @@ pub fn facts() -> Facts {
     let host = Host::real().look();
     let mut facts = Facts::read(&host, None).with_usage(&host, lock::run(Path::new(lock::PATH)));
     // The user may have written a password into the options of a mount.
-    facts.own_mounts = OwnMounts::default();
+    facts.own_mounts.dropin = None;
+    for unit in &mut facts.own_mounts.units {
+        unit.text = unit.text.lines().find(|line| line.starts_with("What=")).unwrap_or_default().to_owned();
+    }
     facts
 }

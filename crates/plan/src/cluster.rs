@@ -35,6 +35,7 @@ pub mod remedy;
 pub mod restoring;
 pub mod revisions;
 mod services;
+mod starting;
 pub mod twins;
 mod view;
 pub mod volume_backups;

@@ -11,6 +11,7 @@ use prometheus_client::registry::Registry;
 use skep_agent::backup::Snapshot;
 use skep_docker::SwarmSnapshot;
 use skep_inventory::model::NodeName;
+use skep_plan::checks::shares::ShareState;
 use skep_plan::cluster::health::Health;
 use skep_stack::health::Condition;
 use skep_stack::jobs::{Ending, Job};
@@ -33,6 +34,8 @@ pub struct Reading<'a> {
     pub ledger: Option<&'a Ledger>,
     /// Those of the nodes that have answered.
     pub backups: &'a Backups,
+    /// The shares that those nodes serve or mount.
+    pub shares: &'a [ShareState],
 }
 
 /// A name without its prefix, and a description.
@@ -46,6 +49,8 @@ const NODE_UP: Gauge = ("node_up", "Whether the node is a ready member of the sw
 const NODE_INFO: Gauge = ("node_info", "The role, the availability and the state of a member.");
 const WANTED: Gauge = ("service_wanted_tasks", "How many tasks should run.");
 const RUNNING: Gauge = ("service_running_tasks", "How many tasks run on nodes that are up.");
+const SHARE_UP: Gauge = ("share_up", "Whether the share answers all nodes that mount it.");
+const HANGING: Gauge = ("share_hanging_service", "A service that hangs on the share.");
 const BACKED_UP: Gauge = ("volume_backup_timestamp_seconds", "The time of the last backup, or 0.");
 const FREEZE: Gauge =
     ("volume_backup_freeze_seconds", "How long containers were frozen for the last backup.");
@@ -74,6 +79,7 @@ impl Reading<'_> {
         gauges.set(SWARM_UP, &[], self.swarm.is_some());
         gauges.add_status(self.status);
         gauges.add_backups(self.backups);
+        gauges.add_shares(self.shares);
         if let Some(swarm) = self.swarm {
             gauges.add_nodes(&self.status.health);
             gauges.add_deployments(swarm, self.ledger);
@@ -135,6 +141,15 @@ impl Gauges {
                 ],
                 1,
             );
+        }
+    }
+
+    fn add_shares(&mut self, shares: &[ShareState]) {
+        for share in shares {
+            self.set(SHARE_UP, &[("share", &share.source)], share.works());
+            for service in &share.hanging {
+                self.set(HANGING, &[("share", &share.source), ("service", service)], 1);
+            }
         }
     }
 
@@ -214,6 +229,7 @@ mod tests {
             Vec::new(),
         );
         let text = Reading {
+            shares: &[],
             at: Timestamp::UNIX_EPOCH,
             status: &status,
             swarm: None,

@@ -13,7 +13,7 @@ use jiff::{SignedDuration, Timestamp};
 use skep_agent::host::Fault;
 use skep_docker::SwarmSnapshot;
 use skep_inventory::model::NodeName;
-use skep_plan::checks::due;
+use skep_plan::checks::{due, shares};
 use skep_plan::cluster::health::{FindingKind, Health};
 use skep_plan::cluster::{
     BACKUP_LABEL, ClusterView, Finding, NextCommand, Severity, hardware, open_hosts, volume_labels,
@@ -74,6 +74,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     swarm.iter().for_each(|swarm| standby::add(&mut problems, input, swarm));
     problems.extend(old_backup(view, input.at));
     problems.extend(floating(view, swarm));
+    problems.extend(failed_shares(view));
     problems.extend(
         hardware::of_devices(view).map(|finding| {
             Problem::new(ProblemKind::Differs, Subject::Node(finding.nodes[0].clone()), finding)
@@ -185,9 +186,22 @@ fn floating(view: &ClusterView<'_>, swarm: Option<&SwarmSnapshot>) -> Option<Pro
         })
     };
     let all = skep_plan::cluster::floating::findings_with(view, &awaits_deployment).into_iter();
-    let finding = all
-        .reduce(|first, next| Finding { message: format!("{}; {}", first.message, next.message), ..first })?;
-    Some(Problem::new(ProblemKind::FloatingAddress, Subject::Swarm, finding))
+    Some(Problem::new(ProblemKind::FloatingAddress, Subject::Swarm, all.reduce(both)?))
+}
+
+/// One problem for all shares. They are the disks of the whole swarm.
+fn failed_shares(view: &ClusterView<'_>) -> Option<Problem> {
+    let mut all = Vec::from_iter(shares::states(view).iter().filter_map(|share| share.finding(view)));
+    all.sort_by_key(|finding| finding.severity);
+    let finding = all.into_iter().reduce(both)?;
+    let kind =
+        if finding.severity == Severity::Error { ProblemKind::DiskFailed } else { ProblemKind::Differs };
+    Some(Problem::new(kind, Subject::Swarm, finding))
+}
+
+/// Both messages, with the help of the first.
+fn both(first: Finding, next: Finding) -> Finding {
+    Finding { message: format!("{}; {}", first.message, next.message), ..first }
 }
 
 fn old_backup(view: &ClusterView<'_>, now: Timestamp) -> Option<Problem> {

@@ -17,6 +17,7 @@ use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{Sessions, ledger};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
+use skep_plan::checks::shares::{self, ShareState};
 use skep_plan::cluster::health::Health;
 use skep_plan::cluster::{ClusterView, Finding, Severity, floating};
 use skep_stack::addresses;
@@ -58,6 +59,7 @@ pub(crate) struct Judgement {
     standbys: BTreeMap<String, String>,
     backup: Option<Timestamp>,
     volume_backups: Backups,
+    shares: Vec<ShareState>,
 }
 
 impl Judgement {
@@ -68,6 +70,7 @@ impl Judgement {
             swarm: self.running.as_ref().map(|(_, swarm)| &**swarm),
             ledger: self.ledger.as_ref(),
             backups: &self.volume_backups,
+            shares: &self.shares,
         }
     }
 }
@@ -123,6 +126,8 @@ impl Monitor {
         let of_projects = skep_watch::project_services(&view, &observed.clone().unwrap_or_default());
         status.services.extend(of_projects.into_iter().map(|one| one.health));
         status.services.sort_by(|one, other| one.service.cmp(&other.service));
+        let shares = shares::states(&view);
+        mark_hanging(&mut status, &shares);
         status.floating = floating::holders(&view);
         status.obstacles = view.obstacles.clone();
         status.usage = view
@@ -142,6 +147,7 @@ impl Monitor {
             certificates,
             backup: skep_watch::backup(&view),
             volume_backups: volume_backups(&view),
+            shares,
         }
     }
 
@@ -249,6 +255,16 @@ impl Monitor {
             (name, NodeDetails { tasks, history, certificate })
         };
         members.chain(health.missing.iter().map(|node| node.name.clone())).map(details).collect()
+    }
+}
+
+/// For the swarm, a task that hangs still runs.
+fn mark_hanging(status: &mut Status, shares: &[ShareState]) {
+    for service in &mut status.services {
+        if let Some(share) = shares.iter().find(|share| share.hanging.contains(&service.service)) {
+            service.condition = Condition::Failed;
+            service.reason = format!("hangs on the share {}", share.source);
+        }
     }
 }
 

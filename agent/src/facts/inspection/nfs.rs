@@ -8,6 +8,7 @@ pub mod databases;
 
 pub mod docker;
 pub mod kept;
+pub(in crate::facts) mod outage;
 pub mod place;
 pub mod rpc;
 
@@ -80,7 +81,7 @@ pub struct Nfs {
     pub answers: BTreeMap<Server, Answer>,
     /// Containers that use the directory below a wanted mount point instead of the mounted share.
     pub bound: Vec<Bound>,
-    /// Containers that keep a mount that the host no longer has.
+    /// Containers that keep a dead mount: for a status one whose server does not answer, else one that the host no longer has.
     pub kept: Vec<Kept>,
     /// Containers that keep the old version of a file or directory that was replaced or deleted.
     pub replaced: Vec<Kept>,

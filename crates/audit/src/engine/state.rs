@@ -56,6 +56,12 @@ fn engine(subject: &InspectedHost<'_>) -> Finding {
             .seen("/run/docker.sock", cause)
             .seen("/proc", containerd)
             .remedy(journal),
+        Engine::Stopped { .. } if subject.host.unit(UNIT).is_some_and(|unit| unit.active == "activating") => {
+            Finding::error("the engine has not finished starting")
+                .seen("/proc", format!("no dockerd runs, {containerd}"))
+                .remedy(format!("on {name}: `systemctl list-jobs` shows what it waits for"))
+                .remedy(journal)
+        }
         Engine::Stopped { swarm } => {
             let failed = subject.host.unit(UNIT).is_some_and(|unit| unit.active == "failed");
             let start = format!("on {name}: `systemctl start docker`, or `skep up`");

@@ -9,7 +9,7 @@ use skep_plan::rules::or_ok;
 
 use super::SKEP_UP;
 use crate::open_steps::open_step;
-use crate::{Check, CheckInput, Family, Finding, InspectedHost};
+use crate::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
 
 const UNIT: &str = "nfs-server.service";
 
@@ -22,7 +22,8 @@ pub(crate) const SERVER: Check = Check {
         otherwise). The check reads the state of nfs-server.service from systemd, and the threads and \
         versions from the kernel in /proc/fs/nfsd. The state alone proves little: the unit is `active` even \
         if `exportfs` failed. A server that is not installed yet is a note. One that does not run or is not \
-        enabled is a warning, because `skep up` fixes both. A masked unit and a missing version are errors, \
+        enabled is a warning, because `skep up` fixes both. If it has its exports and does not serve them, that is \
+        an error, because its clients hang. A masked unit and a missing version are errors, \
         because `skep up` cannot fix them. Versions are switched on in /etc/nfs.conf below [nfsd]. If the \
         kernel lacks NFSD, only the checks of the kernel report it.",
     examine: |case| case.each(|subject| judge(case, subject)),
@@ -47,10 +48,13 @@ fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     let open = case.changes(subject).find(is_of_server).map(|change| {
         let wrong = if unit.runs() { "start at boot" } else { "run" };
         let finding = open_step(change, format!("the NFS server does not {wrong}")).seen(place, state);
+        let has_exports =
+            subject.host.exports().is_some_and(|exports| exports.text.is_some() || !exports.other.is_empty());
+        let finding = if has_exports && !unit.runs() { finding.counted_as(Severity::Error) } else { finding };
         finding.remedies((!unit.runs()).then(|| format!("journalctl -b -u {UNIT}")))
     });
     let threads = subject.nfs().threads.unwrap_or_default();
-    let idle = Finding::warning(format!("{UNIT} is active, but no kernel thread serves NFS"));
+    let idle = Finding::error(format!("{UNIT} is active, but no kernel thread serves NFS"));
     let served = match threads {
         _ if !unit.runs() => Vec::new(),
         0 => vec![idle.seen(THREADS, "0").remedy(format!("systemctl restart {UNIT}"))],

@@ -129,6 +129,12 @@ impl Health {
         let leader = nodes.iter().find(|node| node.leader);
         let is_member = |name: &NodeName| nodes.iter().any(|node| node.name.as_ref() == Some(name));
         let missing = inventory.nodes.iter().filter(|node| !is_member(&node.name));
+        let with_reason = |node: &Node| match super::starting::state(view, &node.name) {
+            Some(state) => {
+                Missing { name: node.name.clone(), why: format!("reachable, but its engine {state}") }
+            }
+            None => missing_node(node, membership),
+        };
         Self {
             name: inventory.name.clone(),
             cluster: membership.ours.as_ref().map(|roster| roster.cluster.id.clone()),
@@ -140,7 +146,7 @@ impl Health {
             managers,
             quorum: if managers.total == 0 { 0 } else { quorum(managers.total) },
             tolerance: managers.spare(),
-            missing: missing.map(|node| missing_node(node, membership)).collect(),
+            missing: missing.map(with_reason).collect(),
             nodes,
         }
     }
@@ -153,11 +159,15 @@ impl Health {
     /// The same, each with its kind.
     pub fn differences(&self, view: &ClusterView<'_>) -> Vec<(FindingKind, Finding)> {
         let (inventory, membership) = (view.inventory, view.membership());
+        let mut causes = membership.causes.clone();
+        causes.extend(
+            view.hosts.keys().filter_map(|node| Some((node.clone(), super::starting::finding(view, node)?))),
+        );
         let Some(roster) = &membership.ours else {
             let lost = membership.lost_state(view).or_else(|| membership.unused_backup(view));
             let general = || lost.unwrap_or_else(|| self.without_swarm(inventory, membership));
-            let is_explained = inventory.managers().any(|node| membership.causes.contains_key(&node.name));
-            let all = membership.causes.values().cloned().chain((!is_explained).then(general));
+            let is_explained = inventory.managers().any(|node| causes.contains_key(&node.name));
+            let all = causes.into_values().chain((!is_explained).then(general));
             return Vec::from_iter(all.reduce(both).map(|finding| (FindingKind::NoLeader, finding)));
         };
         let of_managers = match self.tolerance {
@@ -165,14 +175,14 @@ impl Health {
             0 => FindingKind::NoSpareManager,
             _ => FindingKind::Other,
         };
-        let causes = membership.causes.values().map(|cause| (FindingKind::MemberDown, cause.clone()));
+        let down = causes.values().map(|cause| (FindingKind::MemberDown, cause.clone()));
         let mut findings =
-            Vec::from_iter(causes.chain(self.leadership(inventory).map(|finding| (of_managers, finding))));
+            Vec::from_iter(down.chain(self.leadership(inventory).map(|finding| (of_managers, finding))));
         findings.extend(roster.old_name(inventory).map(|name| {
             let message = format!("the swarm is called {name}, but the inventory calls it {}", self.name);
             (FindingKind::Other, Finding::new(&[], message, other_name(name, &roster.cluster.id)))
         }));
-        for node in inventory.nodes.iter().filter(|node| !membership.causes.contains_key(&node.name)) {
+        for node in inventory.nodes.iter().filter(|node| !causes.contains_key(&node.name)) {
             let member = self.member(&node.name);
             let is_down = member.is_some_and(|member| !member.is_up());
             // The full disk is why `skep up` does not promote it.

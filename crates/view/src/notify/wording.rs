@@ -108,7 +108,9 @@ fn remedy(problems: &[&Problem]) -> Option<String> {
 }
 
 fn over(news: &News<'_>) -> String {
-    let groups = news.cases.chunk_by(|one, other| one.kind == other.kind);
+    let groups = news
+        .cases
+        .chunk_by(|one, other| phrases(one.kind, &one.subject) == phrases(other.kind, &other.subject));
     let sentence = |group: &[Case]| {
         let subjects: Vec<_> = group.iter().map(|case| &case.subject).collect();
         fill(phrases(group[0].kind, subjects[0]).1, &subjects, MOST_NAMES)
@@ -123,7 +125,11 @@ fn headlines<'s>(problems: impl Iterator<Item = (ProblemKind, &'s Subject)>, mos
         let subjects: Vec<_> = group.iter().map(|(_, subject)| *subject).collect();
         fill(phrases(group[0].0, subjects[0]).0, &subjects, most)
     };
-    problems.chunk_by(|one, other| one.0 == other.0).map(sentence).collect::<Vec<_>>().join("; ")
+    problems
+        .chunk_by(|one, other| phrases(one.0, one.1) == phrases(other.0, other.1))
+        .map(sentence)
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 /// The words for a problem and for its end. `{}` stands for the names, and `is|are` is chosen by their number.
@@ -133,6 +139,9 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
         ProblemKind::NoQuorum => ("the swarm has no leader", "the swarm has a leader again"),
         ProblemKind::NodeDown => ("{} is|are down", "{} is|are back"),
         ProblemKind::NoSpareManager => ("no more manager may fail", "the swarm has a spare manager again"),
+        ProblemKind::DiskFailed if *first == Subject::Swarm => {
+            ("a share does not work", "the shares work again")
+        }
         ProblemKind::DiskFailed => ("a disk of {} is missing or read-only", "the disks of {} work again"),
         ProblemKind::DiskFull => ("a disk of {} is full", "the disk of {} is no longer full"),
         ProblemKind::DiskNearlyFull => ("a disk of {} is nearly full", "the disk of {} has room again"),

@@ -9,7 +9,7 @@ use skep_plan::cluster::{
 };
 use skep_plan::rules::{restarts, source_address};
 
-use super::LookInput;
+use super::{LookInput, both};
 use crate::usage::NodeUsage;
 use crate::{Problem, ProblemKind, Subject};
 
@@ -99,10 +99,6 @@ fn failed_disk(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
     let mounts = services.flat_map(|service| service.spec().mounts());
     let bound: Vec<_> = mounts.filter_map(|mount| Some(mount.path_of_node()?.into())).collect();
     let needed = hardware::needed_disks(input.view, name, input.view.hosts.get(name)?, &bound);
-    let both = |one: Finding, other: Finding| Finding {
-        message: format!("{}; {}", one.message, other.message),
-        ..one
-    };
     needed.into_iter().filter_map(|disk| hardware::of_disk(name, disk)).reduce(both)
 }
 

@@ -1,0 +1,208 @@
+//! Whether the shares of a home work now, and which services hang on those that do not.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_agent::facts::inspection::nfs::kept::Kept;
+use skep_agent::facts::inspection::nfs::rpc::{Answer, Server};
+use skep_agent::resource::mount::setting;
+use skep_base::words::list;
+use skep_inventory::model::{Inventory, NodeName, Share};
+use skep_inventory::sharing;
+
+use crate::cluster::{ClusterView, Finding, Host, NextCommand, Severity};
+
+/// A share that a node serves or mounts, also as a volume.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ShareState {
+    /// What clients mount: `192.168.2.1:/srv/data`.
+    pub source: String,
+    /// The services and containers that hang on it.
+    pub hanging: BTreeSet<String>,
+    /// Whether the node that serves it has stopped doing so.
+    is_stopped: bool,
+    /// The nodes that get no answer from its server.
+    unanswered: BTreeSet<NodeName>,
+    /// The nodes that should have it mounted, and do not.
+    unmounted: BTreeSet<NodeName>,
+    /// Whether skep has set it up.
+    is_own: bool,
+}
+
+#[derive(Default)]
+struct States(BTreeMap<String, ShareState>);
+
+/// All shares, from the facts of a status.
+pub fn states(view: &ClusterView<'_>) -> Vec<ShareState> {
+    let mut states = States::default();
+    for (node, host) in view.hosts {
+        states.add_served(view.inventory, node, host);
+        states.add_own_mounts(node, host);
+        states.add_answers(node, host);
+    }
+    states.0.into_values().collect()
+}
+
+impl States {
+    fn of(&mut self, source: &str) -> &mut ShareState {
+        self.0
+            .entry(source.to_owned())
+            .or_insert_with(|| ShareState { source: source.to_owned(), ..ShareState::default() })
+    }
+
+    fn add_served(&mut self, inventory: &Inventory, node: &NodeName, host: &Host) {
+        let Some((unit, exports)) = host.unit("nfs-server.service").zip(host.exports()) else { return };
+        let written =
+            skep_agent::resource::exports::parse(exports.text.as_deref().unwrap_or_default()).entries;
+        let entries =
+            written.iter().map(|(_, entry)| entry).chain(exports.other.iter().map(|other| &other.entry));
+        let paths = BTreeSet::from_iter(entries.map(|entry| &entry.path));
+        for share in sharing::served(inventory, node).filter(|share| paths.contains(&share.path)) {
+            let state = self.of(&source(inventory, share));
+            state.is_own = true;
+            state.is_stopped = !unit.runs() || exports.served.is_empty();
+        }
+    }
+
+    fn add_own_mounts(&mut self, node: &NodeName, host: &Host) {
+        for mount in host.facts.own_mounts.units.iter().filter(|mount| mount.enabled) {
+            let source = setting(&mount.text, "What=").unwrap_or_default().replace("%%", "%");
+            // Only NFS servers are asked, so another kind of mount is not known to work.
+            if mount.mounted && source.starts_with('/') {
+                continue;
+            }
+            let state = self.of(&source);
+            state.is_own = true;
+            if !mount.mounted {
+                state.unmounted.insert(node.clone());
+            }
+        }
+    }
+
+    fn add_answers(&mut self, node: &NodeName, host: &Host) {
+        let Some(nfs) = host.facts.nfs() else { return };
+        for mount in &nfs.mounts {
+            let Some((server, answer)) =
+                Server::of(&mount.info).and_then(|server| nfs.answers.get_key_value(&server))
+            else {
+                continue;
+            };
+            // A volume names its server only in the options.
+            let source = &mount.info.source;
+            let state = self.of(&if source.starts_with(':') {
+                format!("{}{source}", server.address)
+            } else {
+                source.clone()
+            });
+            if !matches!(answer, Answer::Serves(_)) {
+                state.unanswered.insert(node.clone());
+                state.hanging.extend(
+                    nfs.kept.iter().filter(|user| user.from == mount.at).map(|user| name_of(user, host)),
+                );
+            }
+        }
+    }
+}
+
+fn source(inventory: &Inventory, share: &Share) -> String {
+    match &share.mount {
+        Some(mount) => sharing::source(inventory, share, mount),
+        None => format!("{}:{}", sharing::server_address(inventory, share), share.path.display()),
+    }
+}
+
+/// The name under which the status lists a container.
+fn name_of(container: &Kept, host: &Host) -> String {
+    let of_project =
+        host.facts.surroundings.projects.containers.iter().find(|own| own.id.starts_with(&container.id));
+    of_project.map_or_else(|| container.name.clone(), |own| format!("{}_{}", own.project, own.service))
+}
+
+impl ShareState {
+    /// Whether all that use it get answers.
+    pub fn works(&self) -> bool {
+        !self.is_stopped && self.unanswered.is_empty() && self.unmounted.is_empty()
+    }
+
+    /// None if it works. The finding is about the node that serves it.
+    pub fn finding(&self, view: &ClusterView<'_>) -> Option<Finding> {
+        if self.works() {
+            return None;
+        }
+        let server = self.server(view);
+        // The user's own mount may be that of a computer which is often off.
+        let severity =
+            if self.is_own || !self.hanging.is_empty() { Severity::Error } else { Severity::Warning };
+        let finding = Finding::rated(severity, self.message(view.inventory)).about(server.cloned());
+        let then = "the services go on by themselves";
+        Some(match server {
+            _ if self.is_stopped => finding.then_run(NextCommand::up(format!("serves it again; {then}"))),
+            Some(node) if !view.hosts.contains_key(node) => finding.remedy(format!("bring {node} back; {then}")),
+            _ if self.unanswered.is_empty() => finding.then_run(NextCommand::up("mounts it, or names the cause")),
+            Some(node) => finding.remedy(format!(
+                "on {node}, run `systemctl start nfs-server`; if that runs already, `skep audit` finds the cause"
+            )),
+            None => finding.remedy(format!("check that its server is on, and serves NFS; {then}")),
+        })
+    }
+
+    fn server<'v>(&self, view: &ClusterView<'v>) -> Option<&'v NodeName> {
+        let (address, _) = self.source.split_once(":/")?;
+        view.inventory.nodes.iter().find(|node| sharing::reached_at(node) == address).map(|node| &node.name)
+    }
+
+    fn message(&self, inventory: &Inventory) -> String {
+        let title = match inventory.shares.iter().find(|share| source(inventory, share) == self.source) {
+            Some(share) => format!("{} ({})", share.name, self.source),
+            None => self.source.clone(),
+        };
+        let state = if self.is_stopped {
+            "is not served".to_owned()
+        } else if self.unanswered.is_empty() {
+            format!("is not mounted on {}", list(&Vec::from_iter(&self.unmounted)))
+        } else {
+            format!("does not answer {}", list(&Vec::from_iter(&self.unanswered)))
+        };
+        match &Vec::from_iter(&self.hanging)[..] {
+            [] => format!("the share {title} {state}"),
+            [only] => format!("the share {title} {state}, so {only} hangs"),
+            several => format!("the share {title} {state}, so {} hang", list(several)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_agent::facts::inspection::Nfs;
+    use skep_agent::host::mounts::rows;
+
+    use super::*;
+    use crate::world::World;
+
+    fn finding(answer: Answer, users: &[&str]) -> Option<Finding> {
+        let user = |name: &&str| Kept {
+            id: "1".to_owned(),
+            name: (*name).to_owned(),
+            service: true,
+            source: String::new(),
+            from: "/mnt".into(),
+            gone: false,
+        };
+        let mut world = World::new("home").manager("n1");
+        world.facts_mut("n1").shares = Some(Box::new(Nfs {
+            mounts: rows("9 1 0:50 / /mnt rw - nfs4 :/data rw,proto=tcp,addr=10.9.9.9\n").collect(),
+            answers: [(Server::at("10.9.9.9", 2049), answer)].into(),
+            kept: users.iter().map(user).collect(),
+            ..Nfs::default()
+        }));
+        states(&world.view())[0].finding(&world.view())
+    }
+
+    #[test]
+    fn a_silent_server_is_an_error_if_a_service_hangs_on_it() {
+        assert_eq!(finding(Answer::Serves(vec![4]), &[]), None);
+        assert_eq!(finding(Answer::Refused, &[]).unwrap().severity, Severity::Warning);
+        let Finding { severity, message, .. } = finding(Answer::Silent, &["web_db"]).unwrap();
+        assert_eq!(severity, Severity::Error);
+        assert_eq!(message, "the share 10.9.9.9:/data does not answer n1, so web_db hangs");
+    }
+}
