@@ -20,6 +20,7 @@ mod installed;
 mod job;
 pub mod lost;
 mod mapped;
+mod names;
 pub mod new_folders;
 mod onward;
 mod open;

@@ -15,7 +15,7 @@ use super::places::{
 };
 use super::restic_output::{cause, is_absence, minor_version, only_vanished, summary};
 use super::volume::{REPLACED, STAGED, Volume};
-use super::{Settings, Snapshot, State, now, relay};
+use super::{Settings, Snapshot, State, names, now, relay};
 use crate::host::{Command, CommandOutput, Fault, Host, http, mounts, text};
 use crate::resource::file::sha256;
 
@@ -46,6 +46,8 @@ pub(super) enum Pass {
 pub(super) struct Restic<'h> {
     pub(super) host: &'h Host,
     pub(super) settings: Settings,
+    /// The words that start restic.
+    pub(super) program: Vec<String>,
     /// The folder with the settings.
     pub(super) folder: &'static str,
     /// The number of the target that it writes to.
@@ -79,6 +81,7 @@ impl<'h> Restic<'h> {
         let this_node = settings.node.clone();
         Ok(Self {
             host,
+            program: names::restic_command(host, &settings)?,
             settings,
             folder,
             target: 0,
@@ -146,7 +149,7 @@ impl<'h> Restic<'h> {
     }
 
     pub(super) fn bare_command(&self, node: &str) -> Command<'h> {
-        let command = self.host.command("restic").until(is_hopeless);
+        let command = self.host.command(&self.program[0]).args(&self.program[1..]).until(is_hopeless);
         self.environment(node).into_iter().fold(command, |command, (name, value)| command.env(name, value))
     }
 
@@ -364,7 +367,8 @@ impl<'h> Restic<'h> {
     pub(super) fn hand_over(&self, node: &str, arguments: &[&str]) -> Result<(), Fault> {
         use std::os::unix::process::CommandExt;
         self.is_on_node(node)?;
-        let mut restic = std::process::Command::new("restic");
+        let mut restic = std::process::Command::new(&self.program[0]);
+        restic.args(&self.program[1..]);
         Err(Fault::new(
             "restic",
             restic.args(self.options(node, arguments)).args(arguments).envs(self.environment(node)).exec(),

@@ -2,4 +2,5 @@
 
 pub mod due;
 pub mod engines;
+pub mod name_servers;
 pub mod shares;

@@ -49,6 +49,7 @@ mod unmounted;
 pub mod upgrade;
 pub mod validate;
 pub mod volumes;
+mod wait_for_dns;
 mod wait_for_shares;
 
 use std::path::PathBuf;

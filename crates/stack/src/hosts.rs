@@ -184,11 +184,10 @@ fn taken_ports(spec: &Spec, nodes: &[Member], seen: &BTreeMap<NodeName, HostAnsw
         let all = if port.on_host { names(spec, nodes) } else { names(&Spec::default(), nodes) };
         let mut programs: BTreeMap<&str, Vec<&NodeName>> = BTreeMap::new();
         for (name, seen) in seen.iter().filter(|(name, _)| all.contains(name)) {
-            if let Some(own) = seen
-                .listeners
-                .iter()
-                .find(|own| own.port == port.to_string() && (port.on_host || !own.is_local))
-            {
+            if let Some(own) = seen.listeners.iter().find(|own| {
+                own.port == port.to_string()
+                    && (port.on_host || !own.is_local || mesh_needs_free_ports(nodes))
+            }) {
                 programs.entry(&own.program).or_default().push(name);
             }
         }
@@ -199,10 +198,12 @@ fn taken_ports(spec: &Spec, nodes: &[Member], seen: &BTreeMap<NodeName, HostAnsw
                 "systemd-resolve" if port.on_host => {
                     (spec.is_global() || on.len() == all.len(), "tasks cannot start there", RESOLVED)
                 }
+                "systemd-resolve" if mesh_needs_free_ports(nodes) => (false, NO_MESH, RESOLVED),
                 "systemd-resolve" => (false, "would get no more connections", RESOLVED),
                 _ if port.on_host => {
                     (spec.is_global() || on.len() == all.len(), "tasks cannot start there", OTHER_PORT)
                 }
+                _ if mesh_needs_free_ports(nodes) => (false, NO_MESH, OTHER_PORT),
                 _ => (false, "would get no more connections", OTHER_PORT),
             };
             let statement = format!("{program} has the port {} on {}, and {effect}", port.number, list(&on));
@@ -211,6 +212,15 @@ fn taken_ports(spec: &Spec, nodes: &[Member], seen: &BTreeMap<NodeName, HostAnsw
     }
     findings
 }
+
+/// Older engines take the packets of a port although another program has it.
+fn mesh_needs_free_ports(nodes: &[Member]) -> bool {
+    nodes
+        .iter()
+        .any(|node| skep_plan::plan::upgrade::known::release(node.engine_version()) >= Some((29, 8, 0)))
+}
+
+const NO_MESH: &str = "the routing mesh of Docker 29.8 and newer cannot get it there";
 
 const RESOLVED: &str = "on these nodes, write the lines `[Resolve]` and `DNSStubListener=no` to \
     /etc/systemd/resolved.conf.d/no-stub.conf, then run `ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf` and \
@@ -314,6 +324,20 @@ mod tests {
         assert_eq!(without_esp("safe", &["n1".into()].into(), &seen), None, "nothing leaves the node");
         let refusal = without_esp("safe", &["n1".into(), "n2".into()].into(), &seen).unwrap();
         assert!(refusal.message.contains("of n1 lacks CONFIG_INET_ESP"));
+    }
+
+    #[test]
+    fn the_new_mesh_cannot_share_a_port_with_a_local_program() {
+        let dns = work(
+            json!({"Name": "s_dns", "EndpointSpec": {"Ports": [{"PublishedPort": 53, "Protocol": "udp"}]}}),
+        );
+        let listeners =
+            crate::listeners::read(r#"udp UNCONN 0 0 127.0.0.53:53 *:* users:(("systemd-resolve",pid=1))"#);
+        let seen = BTreeMap::from([("n1".into(), HostAnswer { listeners, ..HostAnswer::default() })]);
+        for (version, warnings) in [("29.7.2", 0), ("29.8.0", 1)] {
+            let node = json!({"Spec": {"Labels": {NODE_LABEL: "n1"}}, "Description": {"Engine": {"EngineVersion": version}}});
+            assert_eq!(findings(&dns, &[node.into()], &seen, &[]).1.len(), warnings, "{version}");
+        }
     }
 
     #[test]

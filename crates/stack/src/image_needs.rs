@@ -81,6 +81,9 @@ impl Need {
             // The user may have built it on some nodes only.
             self.allowed.clone_from(&self.replacing);
             self.candidates.clone_from(&self.replacing);
+        } else if spec.is_name_server() {
+            // Once its task is gone, no node may be able to pull.
+            self.replacing.clone_from(&self.allowed);
         }
         if !self.allowed.is_empty() {
             let all = needs.entry(spec.image().to_owned()).or_insert_with(|| self.clone());
@@ -112,7 +115,7 @@ pub fn needs(
             .is_some_and(|resolved| resolved.as_ref().is_ok_and(|one| one.source != ImageSource::Registry));
         if starts {
             need.in_place_of(running, swarm).add_to(&mut needs, spec);
-        } else if need.only_from_skep {
+        } else if need.only_from_skep || spec.is_name_server() {
             need.add_to(&mut needs, spec);
         }
     }

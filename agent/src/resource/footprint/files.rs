@@ -53,6 +53,7 @@ const BY_NAME: &[(&str, Purpose)] = &[
     ("/etc/sysctl.d/60-skep-*.conf", Setting),
     ("/etc/systemd/system/docker.service.d/10-skep-ca.conf", Setting),
     ("/etc/systemd/system/docker.service.d/10-skep-proxy.conf", Setting),
+    ("/etc/systemd/system/docker.service.d/30-skep-dns.conf", Setting),
     ("/etc/systemd/system/skep-plugin-*.service", Setting),
     ("/usr/local/sbin/skep-mount-again", Setting),
     (OWN_AUTHORITIES, Setting),

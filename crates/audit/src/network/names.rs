@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 
 use skep_agent::resource::packages::reach::Unreachable;
+use skep_plan::checks::name_servers::only_in_swarm;
+use skep_plan::cluster::ClusterView;
 use skep_plan::rules::joined_or;
 
 use crate::{Check, Family, Finding, InspectedHost};
@@ -15,13 +17,14 @@ pub(crate) const DNS: Check = Check {
         host's. The check reads `/etc/resolv.conf`. If this file names only a resolver on the host itself, \
         the check also reads the file in which systemd-resolved or NetworkManager lists the servers behind \
         it. It also looks up the servers of the host's package sources. It is a warning if the host has no name \
-        server, or if it does not find these servers. It is a note if the only name server is on the host \
+        server, if it does not find these servers, or if all its name servers run on the nodes \
+        themselves. It is a note if the only name server is on the host \
         itself: containers cannot reach it, so the engine gives them public ones (moby/libnetwork, 8.8.8.8), \
         which do not know the names of your network.",
-    examine: |case| case.each(|subject| [servers(subject)]),
+    examine: |case| case.each(|subject| [servers(case.view, subject)]),
 };
 
-fn servers(subject: &InspectedHost<'_>) -> Finding {
+fn servers(view: &ClusterView<'_>, subject: &InspectedHost<'_>) -> Finding {
     const FILE: &str = "/etc/resolv.conf";
     let network = &subject.inspection.network;
     let (servers, upstream) = (network.resolvers.as_deref().unwrap_or_default(), &network.upstream_resolvers);
@@ -53,7 +56,8 @@ fn servers(subject: &InspectedHost<'_>) -> Finding {
                      `engine: {options: {dns: [SERVER]}}` to the inventory",
                 )
         }
-        _ => Finding::ok("there are name servers, for containers too"),
+        _ => only_in_swarm(view, [&subject.node.name])
+            .unwrap_or_else(|| Finding::ok("there are name servers, for containers too")),
     };
     finding
         .seen(FILE, shown)

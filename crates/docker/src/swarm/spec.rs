@@ -23,6 +23,11 @@ impl From<Value> for Spec {
 }
 
 impl Spec {
+    /// Whether it publishes the port of DNS. Nodes may need it to find a registry.
+    pub fn is_name_server(&self) -> bool {
+        self.ports().any(|port| port.number == 53)
+    }
+
     /// Borrows JSON as a specification.
     pub fn of(json: &Value) -> &Self {
         Self::ref_cast(json)

@@ -104,6 +104,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     keys.extend(first_login::wanted(node, None).iter().map(Resource::key));
     keys.extend(super::dropbear::keys(inventory, node));
     keys.extend(super::greeting::keys());
+    keys.push(super::wait_for_dns::key());
     keys.push(super::group::key());
     keys.push(Key::File(skep_agent::marks::ENGINE_RESTARTED.into()));
     keys.push(Key::File(super::volumes::OWN_PLUGINS.into()));

@@ -25,6 +25,13 @@ pub(super) const USERS_FILE: &str = "/etc/keepalived/keepalived.conf";
 
 const TEMPLATE: &str = "keepalived.conf.j2";
 
+/// The end of the unit on a node that may hold the address of a DNS server.
+const FOR_CONTAINERS: &str = "
+[Service]
+ExecStartPre=-/bin/bash /etc/skep-floating/containers.sh start
+ExecStopPost=-/bin/bash /etc/skep-floating/containers.sh stop
+";
+
 /// The script that tests a new configuration.
 fn check(is_users: bool) -> String {
     let help = if is_users { "correct your template keepalived.conf.j2" } else { REFUSED_HELP };
@@ -89,7 +96,7 @@ pub(super) fn wanted(
         return Ok(absent());
     }
     let (folder, list) = (own_unit::folder(NAME), of_node(inventory, &node.name));
-    let files = [
+    let mut files = own_unit::Files::from([
         (own_unit::unit_file(NAME), include_str!("floating/unit.service").to_owned()),
         (folder.join("keepalived.conf"), texts.render(TEMPLATE, json!({ "addresses": addresses }))),
         (folder.join("answers.sh"), CHECK.to_owned()),
@@ -97,8 +104,12 @@ pub(super) fn wanted(
         (HAND_OVER.into(), include_str!("floating/hand-over.sh").to_owned()),
         (folder.join("probes"), probes),
         (LIST.into(), list.map(|floating| format!("{}\n", floating.socket())).collect()),
-    ];
-    Ok(own_unit::Desired { files: files.into(), check: check(texts.is_users(TEMPLATE)), ..absent() })
+    ]);
+    if of_node(inventory, &node.name).any(|floating| matches!(floating.probe, Probe::Dns(_))) {
+        files.insert(folder.join("containers.sh"), include_str!("floating/containers.sh").to_owned());
+        files.entry(own_unit::unit_file(NAME)).or_default().push_str(FOR_CONTAINERS);
+    }
+    Ok(own_unit::Desired { files, check: check(texts.is_users(TEMPLATE)), ..absent() })
 }
 
 fn absent() -> own_unit::Desired {

@@ -5,7 +5,7 @@ use skep_inventory::model::Node;
 
 use super::draft::Draft;
 use super::templates::Texts;
-use super::{Plan, desire, first_login, placed, shares, storage, unmounted};
+use super::{Plan, desire, first_login, placed, shares, storage, unmounted, wait_for_dns};
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{Action, Origin, PhaseName};
 use crate::rules::{clocks, nfs};
@@ -34,7 +34,8 @@ fn compare(node: &Node, host: &Host, view: &ClusterView<'_>, draft: &mut Draft) 
     let name = &node.name;
     let about = |Problem { message, help }| Finding::of(name, format!("{name}: {message}"), help);
     let texts = Texts::new(&view.inventory.templates, node);
-    let (resources, problem) = desire::resources(view.inventory, node, host, &view.choices, &texts);
+    let (mut resources, problem) = desire::resources(view.inventory, node, host, &view.choices, &texts);
+    resources.extend(wait_for_dns::wanted(view, host).map(|dropin| (PhaseName::Files, dropin)));
     // With the present engine, a host can still do the other steps. Without any engine, it cannot.
     let Plan { problems, refusals, .. } = &mut draft.plan;
     let findings = if host.facts.engine.is_installed() { problems } else { refusals };

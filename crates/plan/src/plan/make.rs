@@ -13,6 +13,7 @@ use super::{
     backup, clones, first_login, hardware, hooks, host, in_turn, own_units, reboot, shares, underlay,
     validate,
 };
+use crate::checks::name_servers;
 use crate::cluster::twins::Identity;
 use crate::cluster::{ClusterView, Finding, Severity, open_hosts};
 use crate::plan::swarm::{old_inventory, steps};
@@ -49,6 +50,7 @@ const WARNINGS: &[fn(&ClusterView<'_>) -> Vec<Finding>] = &[
     shares::warnings,
     pools::warnings,
     source_address::findings,
+    |view| Vec::from_iter(name_servers::only_in_swarm(view, view.hosts.keys())),
     hardware::warnings,
     |view| Identity::HostKey.findings(view).collect(),
     clones::cut_short,
