@@ -2,9 +2,10 @@
 
 use super::Target;
 use super::peers::{self, NODES, Peer, USER};
-use super::places::{PROGRAM, SETTINGS, STATE, credentials_file, repository_parts};
+use super::places::{JOBS, PROGRAM, SETTINGS, STATE, credentials_file, repository_parts};
 use super::restic::Restic;
 use crate::host::text;
+use crate::resource::file::sha256;
 
 impl Restic<'_> {
     /// The target of a repository, and the path of the file with the login.
@@ -64,23 +65,31 @@ impl Restic<'_> {
                 ""
             };
             let options = format!("{patience}{}", holder.ssh_options(&holder.known_hosts()));
-            return match &self.shared_login {
-                Some(socket) if repository_parts(repository).0 == self.this_node => {
-                    format!(
-                        "{options} -oControlMaster=auto -oControlPersist=60 -oControlPath={}",
-                        socket.display()
-                    )
-                }
-                _ => options,
-            };
+            return format!("{options}{}", self.sharing(repository));
         }
         let credentials = self.target_of(repository).1;
         let has_key = !text(self.host, &credentials).is_empty();
         let key = if has_key { format!(" -oIdentitiesOnly=yes -i {credentials}") } else { String::new() };
         format!(
             "-oBatchMode=yes -oConnectTimeout=20 -oServerAliveInterval=15 -oServerAliveCountMax=8 \
-             -oStrictHostKeyChecking=accept-new -oLogLevel=ERROR -oUserKnownHostsFile={STATE}/known_hosts{key}"
+             -oStrictHostKeyChecking=accept-new -oLogLevel=ERROR -oUserKnownHostsFile={STATE}/known_hosts{key}{}",
+            self.sharing(repository)
         )
+    }
+
+    /// The options with which commands use one login to a server. `ufw limit` refuses the sixth login in 30 s.
+    fn sharing(&self, repository: &str) -> String {
+        let (target, credentials) = self.target_of(repository);
+        let holder = self.holder(repository);
+        let port = holder.map_or(0, |holder| holder.port);
+        let server = sha256(format!("{} {port} {credentials}", target.server).as_bytes());
+        let (socket, seconds) = match &self.shared_login {
+            Some(of_job) => (of_job.display().to_string(), 60),
+            // New settings must show that they can log in.
+            None if self.folder != SETTINGS => (format!("{JOBS}/ssh-{}", std::process::id()), 3),
+            None => (format!("{JOBS}/ssh"), 3),
+        };
+        format!(" -oControlMaster=auto -oControlPersist={seconds} -oControlPath={socket}-{server:.8}")
     }
 
     /// The command that speaks SFTP with the server of a repository. None if it has no such server.

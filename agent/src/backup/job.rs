@@ -140,7 +140,13 @@ pub(super) fn noted(host: &Host, id: &str, done: Result<(), Fault>) -> Result<()
 /// Cleans up after a job, however it ended. systemd runs this once all processes of the job are gone.
 pub(super) fn end(host: &Host, id: &str) -> Result<(), Fault> {
     freeze::thaw_after_kill(LocalEngine(host), &file(host, id, freeze::LIST))?;
-    let _ = fs::remove_file(file(host, id, "ssh"));
+    let sockets = file(host, id, "ssh").display().to_string();
+    for path in super::files::entries(&host.path(JOBS))
+        .iter()
+        .filter(|path| path.to_string_lossy().starts_with(&sockets))
+    {
+        let _ = fs::remove_file(path);
+    }
     // While the next job runs, the state is its own.
     let lock = lock_file(host)?;
     if fs::remove_file(file(host, id, "copies")).is_ok()

@@ -1,6 +1,7 @@
 //! Runs restic. Everything works with version 0.14, which Debian 12 has.
 
 use std::fs;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -56,7 +57,7 @@ pub(super) struct Restic<'h> {
     pub(super) machine: String,
     /// The name of this node, also while it writes as another one.
     pub(super) this_node: String,
-    /// The socket through which the commands of a job share one login to the node's holder.
+    /// The beginning of the sockets through which the commands of a job share one login to each server.
     pub(super) shared_login: Option<PathBuf>,
     /// The pipe that a backup [waits for](super::head_start).
     pub(super) waits_for: Option<PathBuf>,
@@ -70,6 +71,8 @@ impl<'h> Restic<'h> {
         for folder in [CACHE, STATE] {
             fs::create_dir_all(host.path(folder)).map_err(|error| Fault::new(folder, error))?;
         }
+        let private = fs::DirBuilder::new().recursive(true).mode(0o700).create(host.path(JOBS));
+        private.map_err(|error| Fault::new(JOBS, error))?;
         let file = format!("{STATE}/{MACHINE_FILE}");
         let mut machine = text(host, &file).trim().to_owned();
         if machine.is_empty() {
@@ -400,6 +403,7 @@ mod tests {
         host.write_system_file("/settings/credentials", "aws_secret_access_key = barley\nregion = garage\n")
             .unwrap();
         let restic = Restic {
+            program: vec!["restic".to_owned()],
             host: &host,
             settings: Settings::default(),
             folder: "/settings",
