@@ -9,6 +9,7 @@ pub(crate) mod replaced;
 pub(crate) mod resolve;
 pub(crate) mod space;
 pub(crate) mod transfer;
+mod unchanged;
 
 use std::collections::BTreeMap;
 

@@ -20,7 +20,7 @@ use skep_stack::login::Logins;
 use skep_stack::plan::{ImageSource, Images, Resolved, advice};
 use skep_stack::pushed;
 
-use super::{ask_engines, reach, store, stored};
+use super::{ask_engines, reach, store, stored, unchanged};
 use crate::run::Run;
 use crate::run::connections::Connections;
 
@@ -44,6 +44,8 @@ pub(crate) async fn resolve(
             others.push(name);
         }
     }
+    images.extend(Box::pin(unchanged::find(connections, manager, (stack, swarm), &others, logins)).await);
+    others.retain(|name| !images.contains_key(*name));
     images.extend(stack::images(manager, &others, logins).await);
     for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
         let runs = swarm.services.iter().any(|one| one.spec().image().ends_with(&found.digest));
