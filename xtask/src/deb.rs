@@ -49,7 +49,8 @@ pub(crate) fn package(
     let size = size(&root)?;
     let content = fs::read(binary).map_err(Failure::io(binary.display()))?;
     write(&folder("DEBIAN")?.join("control"), &control(arch, size, newest_glibc(&content)))?;
-    let package = dist.join(format!("skep_{}_{}.deb", version(), arch.debian));
+    // GitHub would store the `~` of Debian's form as a dot, and SHA256SUMS would name a missing file.
+    let package = dist.join(format!("skep_{VERSION}_{}.deb", arch.debian));
     run(Command::new("chmod").args(["-R", "u+rwX,go+rX,go-w"]).arg(&root), "chmod")?;
     let mut dpkg = Command::new("dpkg-deb");
     dpkg.env("SOURCE_DATE_EPOCH", date).args(["--root-owner-group", "-Zxz"]);

@@ -88,7 +88,7 @@ impl Cause {
             (Cause::ServerFault, &["500 internal", "502 bad gateway", "503 service", "504 gateway"]),
             (Cause::OtherPlatform, &["no matching manifest", "no match for platform"]),
             (Cause::Login, &["unauthorized", "denied:", "access denied", "no basic auth", "403 forbidden"]),
-            (Cause::NoSuchImage, &["manifest unknown", "name unknown", "not found"]),
+            (Cause::NoSuchImage, &["manifest unknown", "name unknown", "not found", "http 404"]),
             (
                 Cause::NoAnswer,
                 &[
@@ -184,9 +184,36 @@ impl FetchError {
     }
 }
 
+/// An engine quotes the whole answer of a server that is not a registry. This keeps only the title of such a page.
+pub fn without_web_page(message: &str) -> String {
+    let lower = message.to_ascii_lowercase();
+    let Some(page) = lower.find("<!doctype html").or_else(|| lower.find("<html")) else {
+        return message.to_owned();
+    };
+    let before = message[..page].split("invalid character").next().unwrap_or_default().trim_end_matches('"');
+    match lower.find("<title>").and_then(|at| message[at + "<title>".len()..].split('<').next()) {
+        Some(title) => {
+            format!("{before}a web page with the title \"{}\"", crate::words::shortened(title, 80))
+        }
+        None => format!("{before}a web page"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_web_page_is_named_and_not_printed() {
+        let said = r#"error parsing HTTP 404 response body: invalid character '<' looking for beginning of value: "<!DOCTYPE HTML>\n<html><title>Error response</title>""#;
+        let short = without_web_page(said);
+        assert_eq!(
+            short,
+            r#"error parsing HTTP 404 response body: a web page with the title "Error response""#
+        );
+        assert_eq!(Cause::of_engine(&short), Cause::NoSuchImage);
+        assert_eq!(without_web_page("a < b"), "a < b");
+    }
 
     #[test]
     fn the_words_of_engines_have_their_causes() {

@@ -154,7 +154,7 @@ impl Api {
         let json = serde_json::from_slice::<Value>(&body).unwrap_or_default();
         let message =
             json["message"].as_str().map_or(String::from_utf8_lossy(&body), |text| text.trim().into());
-        Err(Error::Refused { doing, status, message: redact(&message) })
+        Err(Error::Refused { doing, status, message: redact(&skep_base::fetch::without_web_page(&message)) })
     }
 }
 

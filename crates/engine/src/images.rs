@@ -60,7 +60,11 @@ impl Api {
                 let line: Value = serde_json::from_slice(rest.drain(..=end).as_slice()).unwrap_or_default();
                 // The engine answers before it begins, and reports failures in the lines that follow.
                 if let Some(message) = line["errorDetail"]["message"].as_str().or(line["error"].as_str()) {
-                    return Err(Error::Refused { doing: DOING, status: 500, message: message.to_owned() });
+                    return Err(Error::Refused {
+                        doing: DOING,
+                        status: 500,
+                        message: skep_base::fetch::without_web_page(message),
+                    });
                 }
                 layers.read(&line).into_iter().for_each(&progress);
             }

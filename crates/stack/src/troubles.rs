@@ -76,6 +76,9 @@ fn cause_of_rollback(replicas: &Replicas<'_>) -> Option<String> {
 fn failures(replicas: &Replicas<'_>, tasks: &[&Task]) -> Option<(usize, String)> {
     let is_recent = |task: &Task| replicas.swarm.at.duration_since(task.since()) < LATELY;
     let counts = |task: &Task| replicas.has_failed(task) && replicas.is_current(task) && is_recent(task);
-    let failed: Vec<_> = tasks.iter().filter(|task| counts(task)).collect();
+    // A new node rejects tasks until it has their image.
+    let has_image = tasks.iter().any(|task| replicas.is_current(task) && replicas.swarm.runs(task));
+    let is_over = |task: &Task| has_image && task.lacks_image();
+    let failed: Vec<_> = tasks.iter().filter(|task| counts(task) && !is_over(task)).collect();
     Some((failed.len(), cause(failed.last()?)))
 }

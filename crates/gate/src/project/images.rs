@@ -53,6 +53,12 @@ pub fn choose_images(
             Some(Ok(found)) if last.is_none() || newer == NewerImages::Take => {
                 newest(service, present, found, on_node)
             }
+            // Such an image is built on the node, and has no registry.
+            Some(Err(_))
+                if present.starts_with("localhost/") && on_node.images.iter().any(|it| it.is(present)) =>
+            {
+                present.to_owned()
+            }
             Some(Err(why)) => {
                 let statement = format!("cannot look up the image `{}`: {why}", service.image());
                 warnings.push(

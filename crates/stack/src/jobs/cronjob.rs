@@ -30,7 +30,10 @@ pub fn adopted(
     }
     for service in stack.services.iter_mut().filter(|it| is_enabled(it.spec()) && !it.spec().is_scheduled()) {
         match as_job(service.spec(), inventory) {
-            Ok(job) => *service.spec_mut() = job,
+            Ok(job) => {
+                warnings.extend(shift(service.spec(), &job, swarm));
+                *service.spec_mut() = job;
+            }
             Err(why) => {
                 let help = "correct the label `swarm.cronjob.schedule`";
                 let finding =
@@ -45,6 +48,28 @@ pub fn adopted(
 /// Whether swarm-cronjob has come after the deployment of this job, and would run it too.
 pub(super) fn is_left_to_it(spec: &Spec, swarm: &SwarmSnapshot) -> bool {
     is_enabled(spec) && swarm.specs().any(is_the_program)
+}
+
+/// Warns if a job may get other times in the deployment that takes it over. swarm-cronjob goes by its own `TZ`.
+fn shift(written: &Spec, job: &Spec, swarm: &SwarmSnapshot) -> Option<Finding> {
+    let names_zone = written.labels().get(TIME_ZONE).is_some()
+        || written.labels().get("swarm.cronjob.schedule")?.contains("TZ=");
+    if names_zone || swarm.service(written.name())?.spec().is_scheduled() {
+        return None;
+    }
+    let new = job.labels().get(TIME_ZONE).unwrap_or("UTC");
+    let old = swarm.specs().find(|spec| has_its_image(spec)).map(|program| {
+        program.template().variables().find(|(name, _)| *name == "TZ").map_or("UTC", |(_, zone)| zone)
+    });
+    if old == Some(new) {
+        return None;
+    }
+    let statement = format!(
+        "its times are in {new} from now on, and swarm-cronjob went by {}",
+        old.unwrap_or("its own `TZ`")
+    );
+    let help = format!("to keep them, add the label `{TIME_ZONE}: {}`", old.unwrap_or("ZONE"));
+    Some(Finding::of_service(written.name(), statement, help).counted_as(Severity::Warning))
 }
 
 fn as_job(spec: &Spec, inventory: &Inventory) -> Result<Spec, String> {
@@ -68,6 +93,9 @@ pub(crate) fn is_enabled(spec: &Spec) -> bool {
 }
 
 fn is_the_program(spec: &Spec) -> bool {
+    has_its_image(spec) && !spec.is_off()
+}
+
+fn has_its_image(spec: &Spec) -> bool {
     Image::read(spec.written_image().unwrap_or(spec.image())).path.ends_with("swarm-cronjob")
-        && !spec.is_off()
 }

@@ -55,6 +55,10 @@ fn image(
             let platforms = if runs == Some(&pinned) { runs_on() } else { json!(platforms) };
             (pinned, platforms)
         }
+        // Such an image is built on the nodes, and has no registry.
+        Some(Err(_)) if same_name && image.registry == "localhost" => {
+            (runs.map_or_else(|| image.familiar(), str::to_owned), runs_on())
+        }
         Some(Err(why)) => {
             let kept = runs.filter(|_| same_name);
             let effect = match kept {

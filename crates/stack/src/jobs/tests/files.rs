@@ -75,6 +75,21 @@ fn the_labels_of_swarm_cronjob_count_with_serve_and_without_that_program() {
 }
 
 #[test]
+fn a_job_of_swarm_cronjob_is_named_if_it_gets_another_time_zone() {
+    let (stack, _) =
+        stack("{replicas: 0, labels: {swarm.cronjob.enable: 'true', swarm.cronjob.schedule: '@daily'}}");
+    let warnings = |zone: &str| {
+        let container = json!({"Image": "localhost/swarm-cronjob", "Env": [format!("TZ={zone}")]});
+        let program = json!({"Spec": {"Mode": {"Replicated": {"Replicas": 0}}, "TaskTemplate": {"ContainerSpec": container}}});
+        let services = vec![program.into(), json!({"Spec": stack.services[0].spec().json()}).into()];
+        let swarm = SwarmSnapshot { services, ..SwarmSnapshot::default() };
+        cronjob::adopted(&stack, &inventory("serve: {on: n1}"), &swarm, &Options::default()).1
+    };
+    assert_eq!(warnings("Asia/Tokyo"), []);
+    assert!(warnings("Europe/Paris")[0].help().contains("`skep.time-zone: Europe/Paris`"));
+}
+
+#[test]
 fn a_job_that_was_restarted_and_then_gets_a_schedule_does_not_run_now() {
     let mut running =
         stack("{mode: replicated-job, restart_policy: {condition: none}}").0.services[0].spec().clone();
