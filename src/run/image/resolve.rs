@@ -15,7 +15,7 @@ use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
 use skep_stack::image::Image;
 use skep_stack::image_needs::Need;
-use skep_stack::image_store::{Store, USE_CONTAINERD};
+use skep_stack::image_store::{Store, Stored, USE_CONTAINERD};
 use skep_stack::login::Logins;
 use skep_stack::plan::{ImageSource, Images, Resolved, advice};
 use skep_stack::pushed;
@@ -24,11 +24,13 @@ use super::{ask_engines, reach, store, stored, unchanged};
 use crate::run::Run;
 use crate::run::connections::Connections;
 
-/// Resolves the images of a stack. The warning is for plans in which a service gets a local name.
+/// Resolves the images of a stack. The warning is for plans in which a service gets a local name. `of_project` are the
+/// images on the node of a Compose project.
 pub(crate) async fn resolve(
     connections: Connections<'_>,
     manager: &Manager,
     (stack, swarm): (&Stack, &SwarmSnapshot),
+    of_project: &[Stored],
     when: Resolve,
     logins: &Logins,
 ) -> (Images, Option<Finding>) {
@@ -44,8 +46,10 @@ pub(crate) async fn resolve(
             others.push(name);
         }
     }
-    images.extend(Box::pin(unchanged::find(connections, manager, (stack, swarm), &others, logins)).await);
-    others.retain(|name| !images.contains_key(*name));
+    let present =
+        Box::pin(unchanged::on_node(connections, manager, of_project, others.clone(), logins)).await;
+    images.extend(Box::pin(unchanged::in_swarm(connections, manager, (stack, swarm), &others, logins)).await);
+    others.retain(|name| !images.contains_key(*name) && !present.contains_key(*name));
     images.extend(stack::images(manager, &others, logins).await);
     for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
         let runs = swarm.services.iter().any(|one| one.spec().image().ends_with(&found.digest));
@@ -58,6 +62,7 @@ pub(crate) async fn resolve(
     }
     ask_from_here(connections, manager, &mut images, logins).await;
     let warning = fit_to_nodes(connections, (stack, swarm), &mut images, logins).await;
+    images.extend(present);
     (images, warning)
 }
 

@@ -2,6 +2,7 @@
 //!
 //! An engine always gets the manifest of a tag, which Docker Hub counts as a pull. This computer asks with HEAD, which is free.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -9,6 +10,7 @@ use skep_docker::{Service, SwarmSnapshot};
 use skep_exec::apply::stack::Manager;
 use skep_stack::convert::Stack;
 use skep_stack::image::{Image, has_image};
+use skep_stack::image_store::Stored;
 use skep_stack::login::Logins;
 use skep_stack::plan::{ImageSource, Images, Resolved};
 use tokio::time::timeout;
@@ -19,24 +21,54 @@ use crate::run::connections::Connections;
 /// After this time the engine asks, because only the nodes may reach the registry.
 const LIMIT: Duration = Duration::from_secs(4);
 
-/// The answers for those of these names that have not changed.
-pub(super) async fn find(
+/// The answers for those of these names whose services have the newest image.
+pub(super) async fn in_swarm(
     connections: Connections<'_>,
     manager: &Manager,
     (stack, swarm): (&Stack, &SwarmSnapshot),
     names: &[&str],
     logins: &Logins,
 ) -> Images {
-    let known = Vec::from_iter(names.iter().filter_map(|name| Some((*name, running(name, stack, swarm)?))));
-    if known.is_empty() {
+    let mut known =
+        Vec::from_iter(names.iter().filter_map(|name| Some((*name, running(name, stack, swarm)?))));
+    let newest = digests(connections, manager, known.iter().map(|(name, _)| *name).collect(), logins).await;
+    known.retain(|(name, runs)| newest.get(name) == Some(&runs.digest));
+    known.into_iter().map(|(name, runs)| (name.to_owned(), Ok(runs))).collect()
+}
+
+/// The answers for those of these names whose newest image the node of a project has.
+pub(super) async fn on_node(
+    connections: Connections<'_>,
+    manager: &Manager,
+    stored: &[Stored],
+    names: Vec<&str>,
+    logins: &Logins,
+) -> Images {
+    if stored.is_empty() {
         return Images::new();
     }
+    let mut newest = digests(connections, manager, names, logins).await;
+    newest.retain(|name, digest| stored.iter().any(|image| image.is(&Image::read(name).pinned(digest))));
+    let answer = |digest| Ok(Resolved { digest, platforms: Vec::new(), source: ImageSource::Registry });
+    newest.into_iter().map(|(name, digest)| (name.to_owned(), answer(digest))).collect()
+}
+
+/// Leaves out the names about which this computer gets no answer.
+async fn digests<'n>(
+    connections: Connections<'_>,
+    manager: &Manager,
+    names: Vec<&'n str>,
+    logins: &Logins,
+) -> BTreeMap<&'n str, String> {
+    if names.is_empty() {
+        return BTreeMap::new();
+    }
     let registries = registries(connections, manager).await;
-    let confirm = async |(name, runs): (&str, Resolved)| {
-        let (_, newest) = timeout(LIMIT, registries.locate(&Image::read(name), logins)).await.ok()?.ok()?;
-        (newest == runs.digest).then(|| (name.to_owned(), Ok(runs)))
+    let ask = async |name| {
+        let (_, digest) = timeout(LIMIT, registries.locate(&Image::read(name), logins)).await.ok()?.ok()?;
+        Some((name, digest))
     };
-    join_all(known.into_iter().map(confirm)).await.into_iter().flatten().collect()
+    join_all(names.into_iter().map(ask)).await.into_iter().flatten().collect()
 }
 
 /// The image that all services with this name have. None if one is new, or if a node has failed to get it.

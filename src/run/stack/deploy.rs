@@ -109,7 +109,7 @@ impl<'a> Prepared<'a> {
         let options = &Options { detach: options.detach || is_held, ..options.clone() };
         let logins = Logins::of_user(|name| project.variables.get(name).cloned());
         let (images, about_names) =
-            image::resolve::resolve(connections, manager, (wanted, observed), resolve, &logins).await;
+            image::resolve::resolve(connections, manager, (wanted, observed), &[], resolve, &logins).await;
         let (versions, contents) = match stack::versions(manager, project, wanted, observed).await {
             Ok(found) => found,
             Err(problems) => {

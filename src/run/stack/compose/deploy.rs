@@ -77,7 +77,8 @@ impl<'a> Planner<'a> {
         let on_node = &self.read_node(&wanted).await?;
         let logins = Logins::of_user(|name| self.read.0.variables.get(name).cloned());
         let newer = if resolve == Resolve::Always { NewerImages::Take } else { NewerImages::Leave };
-        let answers = self.look_up(images_to_look_up(&wanted, on_node, newer), resolve, &logins).await;
+        let answers =
+            self.look_up(images_to_look_up(&wanted, on_node, newer), on_node, resolve, &logins).await;
         let about_images = choose_images(&mut wanted, on_node, &answers, newer);
         let local = self.local_versions(&wanted);
         let orphans = if options.prune { Orphans::Go } else { Orphans::Stay };
@@ -143,16 +144,29 @@ impl<'a> Planner<'a> {
         })
     }
 
-    async fn look_up(&self, names: BTreeSet<&str>, resolve: Resolve, logins: &Logins) -> Images {
+    async fn look_up(
+        &self,
+        names: BTreeSet<&str>,
+        on_node: &OnNode,
+        resolve: Resolve,
+        logins: &Logins,
+    ) -> Images {
         let Some(manager) = self.manager else { return Images::new() };
         let mut stack = self.read.1.clone();
         stack.services.retain(|service| names.contains(service.image.as_str()));
         // The way of an image depends on the nodes that may run it.
         let mut swarm = self.swarm.clone();
         swarm.members.retain(|member| member.name() == self.node.0);
-        Box::pin(image::resolve::resolve(self.connections, manager, (&stack, &swarm), resolve, logins))
-            .await
-            .0
+        Box::pin(image::resolve::resolve(
+            self.connections,
+            manager,
+            (&stack, &swarm),
+            &on_node.images,
+            resolve,
+            logins,
+        ))
+        .await
+        .0
     }
 
     /// The other nodes that answer, and have the project or its label, with its containers.
