@@ -62,8 +62,7 @@ impl Sshd {
     /// The same, logins going through this PAM configuration where the server runs as root. In both, `{dir}` stands for
     /// the server's directory.
     pub(crate) fn start_with_pam(config: &str, pam: Option<&str>) -> Option<Self> {
-        if !Path::new(SSHD).exists() {
-            super::left_out("an OpenSSH server (Debian package openssh-server)");
+        if !super::packages::has("openssh-server", || Path::new(SSHD).exists()) {
             return None;
         }
         let dir = tempfile::tempdir().expect("a temporary directory");

@@ -86,8 +86,8 @@ async fn the_agent_signs_with_each_kind_of_key() {
 #[tokio::test]
 async fn a_security_key_signs_through_the_agent_alone() {
     let Some(server) = Sshd::start_with(KEYS_ONLY) else { return };
-    if !Path::new(DUMMY_SECURITY_KEY).exists() {
-        return support::left_out("OpenSSH's software security key (Debian package openssh-tests)");
+    if !support::packages::has("openssh-tests", || Path::new(DUMMY_SECURITY_KEY).exists()) {
+        return;
     }
     for kind in ["ed25519-sk", "ecdsa-sk"] {
         let key = server.path(kind);

@@ -11,11 +11,9 @@ use crate::{refusal, strict, trusting};
 /// The program that understands ssh's configuration best.
 pub(crate) fn ssh() -> Option<PathBuf> {
     let path = std::env::var_os("PATH").expect("a PATH");
-    let found = std::env::split_paths(&path).map(|dir| dir.join("ssh")).find(|path| path.is_file());
-    if found.is_none() {
-        crate::support::left_out("OpenSSH's client (Debian package openssh-client)");
-    }
-    found
+    let find = || std::env::split_paths(&path).map(|dir| dir.join("ssh")).find(|path| path.is_file());
+    crate::support::packages::has("openssh-client", || find().is_some());
+    find()
 }
 
 /// A home with a `.ssh/config`.

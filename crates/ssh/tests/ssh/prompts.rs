@@ -263,11 +263,9 @@ fn with_codes(config: &str, pam: &str) -> Option<Sshd> {
     if !sshd::has_passwords() {
         return None;
     }
-    if !["/lib", "/lib/x86_64-linux-gnu", "/lib/aarch64-linux-gnu"]
-        .iter()
-        .any(|dir| Path::new(dir).join(MODULE).exists())
-    {
-        support::left_out("one-time codes (Debian package libpam-google-authenticator)");
+    let folders = ["/lib", "/lib/x86_64-linux-gnu", "/lib/aarch64-linux-gnu"];
+    let has_module = || folders.iter().any(|dir| Path::new(dir).join(MODULE).exists());
+    if !support::packages::has("libpam-google-authenticator", has_module) {
         return None;
     }
     let server = Sshd::start_with_pam(config, Some(pam))?;

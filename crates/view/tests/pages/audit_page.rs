@@ -40,8 +40,10 @@ fn sample() -> String {
 }
 
 /// Returns None if this computer has no browser.
-fn browser() -> Option<Browser> {
-    Browser::start().map_err(|lack| crate::support::left_out(&lack)).ok()
+pub(crate) fn browser() -> Option<Browser> {
+    let has_browser =
+        crate::support::packages::has("chromium", || crate::browser::command_line(Path::new("")).is_ok());
+    has_browser.then(|| Browser::start().expect("the browser is installed"))
 }
 
 fn written(folder: &Path, name: &str, text: &str) -> PathBuf {
@@ -214,8 +216,8 @@ fn in_print_all_is_open() {
     let folder = tempfile::tempdir().expect("a folder");
     let pdf = folder.path().join("audit.pdf");
     std::fs::write(&pdf, file_of(&mut browser, "Page.printToPDF", json!({}))).expect("written");
-    if !Path::new(PDFTOTEXT).exists() {
-        return crate::support::left_out("pdftotext (Debian package poppler-utils)");
+    if !crate::support::packages::has("poppler-utils", || Path::new(PDFTOTEXT).exists()) {
+        return;
     }
     let output = Command::new(PDFTOTEXT).arg(&pdf).arg("-").output().expect("pdftotext starts");
     let text = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");

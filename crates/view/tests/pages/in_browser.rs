@@ -23,10 +23,7 @@ const UNFOLD: &str = "all('details').forEach((details) => details.open = true)";
 
 #[test]
 fn the_page_works_in_a_browser() {
-    let mut browser = match Browser::start() {
-        Ok(browser) => browser,
-        Err(lack) => return support::left_out(&lack),
-    };
+    let Some(mut browser) = crate::audit_page::browser() else { return };
     let browser = &mut browser;
     browser.call("Page.addScriptToEvaluateOnNewDocument", json!({"source": CLOCK}));
     browser.call("Emulation.setTimezoneOverride", json!({"timezoneId": "Asia/Tokyo"}));
@@ -53,6 +50,12 @@ fn the_page_works_in_a_browser() {
 
 #[track_caller]
 fn assert_accessible(browser: &mut Browser) {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    if !support::packages::has("npm", || {
+        std::env::split_paths(&path).any(|folder| folder.join("npm").exists())
+    }) {
+        return;
+    }
     match browser.axe() {
         Ok(findings) => assert!(findings.is_empty(), "{}", findings.join("\n")),
         Err(lack) => support::left_out(&lack),
