@@ -70,14 +70,14 @@ pub(super) async fn run(common: &Common, name: &str, nodes: u8) -> Result<u8, Fa
 
     let skep = this_program();
     printer.note(&format!(
-        "\nThe nodes and the web page keep running: {page}\nTo look around:\n  {skep} lab ssh --name {name} n1 docker node ls\n  {skep} -i {} status\n\
-         To remove them:\n  {skep} lab down --name {name}",
+        "\nThe nodes keep running. To look around:\n  {skep} lab ssh --name {name} n1 docker node ls\n  {skep} -i {} status\n\
+         To remove them:\n  {skep} lab down --name {name}\n\n{page}",
         inventory.display()
     ));
     Ok([planned, first, second, served, shown].into_iter().find(|code| *code != exit::OK).unwrap_or(exit::OK))
 }
 
-/// Deploys a web page, and loads it from one node. Returns the exit code and the page's address.
+/// Deploys a web page, and loads it from one node. Returns the exit code and a line about the page.
 async fn serve_page(common: &Common, lab: &Lab, say: &impl Fn(&str)) -> Result<(u8, String), Failure> {
     let failed = |error: std::io::Error| Failure::new(exit::FAILED, format!("the demo's web page: {error}"));
     for node in lab.nodes() {
@@ -101,8 +101,7 @@ async fn serve_page(common: &Common, lab: &Lab, say: &impl Fn(&str)) -> Result<(
     let url = format!("http://{address}:8000");
     let title = tokio::task::spawn_blocking(move || title(&format!("{address}:8000"))).await;
     let title = title.map_err(|error| Failure::new(exit::FAILED, error))?.map_err(failed)?;
-    common.printer().note(&format!("{url} answers: {title}"));
-    Ok((served, url))
+    Ok((served, format!("{url} answers: {title}")))
 }
 
 /// The title of the page at an address.
