@@ -75,7 +75,36 @@ impl Bench {
         for number in (1..=spec.nodes).filter(|_| spec.engine) {
             bench.on(&format!("n{number}"), "systemctl start docker");
         }
+        bench.use_other_engine(0);
         bench
+    }
+
+    /// Gives the nodes after the first `known` ones the programs of [`other_engine`].
+    fn use_other_engine(&self, known: usize) {
+        let Some(folder) = other_engine() else { return };
+        for node in self.lab().nodes().iter().skip(known) {
+            self.on(&node.name, "mkdir -p /opt/engine");
+            for file in fs::read_dir(&folder).expect("SKEP_TEST_ENGINE names a folder") {
+                let file = file.expect("the folder is read");
+                self.copy(&file.path(), &node.name, &format!("/opt/engine/{}", file.file_name().display()));
+            }
+            self.on(&node.name, include_str!("other_engine.sh"));
+        }
+    }
+
+    /// Asserts that the engines that run are those of [`other_engine`].
+    fn assert_other_engine(&self) {
+        let Some(folder) = other_engine() else { return };
+        let wanted = sh("./dockerd --version", &folder);
+        for node in self.lab().nodes() {
+            if let Some(version) = self.try_on(
+                &node.name,
+                "pgrep -x dockerd >/dev/null && timeout 20 docker version -f '{{.Server.Version}}'",
+            ) {
+                assert!(wanted.contains(version.trim()), "{} runs {version}", node.name);
+                eprint!("{} has run engine {version}", node.name);
+            }
+        }
     }
 
     /// Adds nodes to the lab.
@@ -96,7 +125,9 @@ impl Bench {
     /// Adds the nodes that the lab lacks of `spec`.
     pub(crate) fn grow_to(&mut self, spec: Spec) {
         let spec = Spec { name: self.lab().name().to_owned(), ..spec };
+        let known = self.lab().nodes().len();
         self.lab = Some(start_lab(&spec).expect("the lab grows"));
+        self.use_other_engine(known);
     }
 
     pub(crate) fn lab(&self) -> &Lab {
@@ -331,6 +362,11 @@ fn with_registry(nodes: usize, release: Option<&str>) -> Spec {
     Spec { nodes, engine: true, release, packages, ..Spec::default() }
 }
 
+/// `SKEP_TEST_ENGINE` names a folder with `dockerd` and other programs, which all nodes run in place of their own.
+fn other_engine() -> Option<PathBuf> {
+    std::env::var_os("SKEP_TEST_ENGINE").map(PathBuf::from)
+}
+
 /// `SKEP_TEST_CONTROLLER` names another build, for example to see that a new test fails with the last release.
 pub(crate) fn controller() -> PathBuf {
     std::env::var_os("SKEP_TEST_CONTROLLER").unwrap_or_else(|| env!("CARGO_BIN_EXE_skep").into()).into()
@@ -347,6 +383,8 @@ impl Drop for Bench {
     fn drop(&mut self) {
         if thread::panicking() {
             self.show_crashes();
+        } else {
+            self.assert_other_engine();
         }
         let broken = (!thread::panicking()).then(|| crate::broken_at_the_end(self)).flatten();
         if let Some(lab) = self.lab.take()

@@ -48,6 +48,9 @@ fn run() {
         "from urllib.request import *; print(build_opener(ProxyHandler({{}})).open('http://{address}:8080').status)"
     );
     bench.settles_to("n1", &format!("python3 -c \"{ask}\" 2>&1; true"), "200");
+    // From Docker 29.8 on, each node has a proxy for each port of the mesh.
+    bench.skep(&["status"]).exits(0);
+    bench.skep(&["up", "--yes"]).exits(0).prints("Nothing to do");
     let reaches = |from: &str, to: &str| {
         !bench.on(from, &format!("timeout 5 bash -c 'echo >/dev/tcp/{to}' && echo open; true")).is_empty()
     };
