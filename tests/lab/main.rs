@@ -19,12 +19,14 @@ mod clones;
 mod data;
 mod deploys;
 mod downloads;
+mod due;
 mod edge;
 mod effect;
 mod engine;
 mod faults;
 mod first_hour;
 mod first_login;
+mod flashed;
 mod gate;
 mod guides;
 mod hardware;
@@ -46,6 +48,7 @@ mod metrics;
 mod obstacles;
 mod odd_managers;
 mod only_own;
+mod own_dns;
 mod phone;
 mod placed;
 mod plugins;
@@ -53,6 +56,7 @@ mod power;
 mod privilege;
 mod processes;
 mod projects;
+mod pulls;
 mod random;
 mod reached;
 mod registry;
@@ -65,6 +69,7 @@ mod support;
 mod survive;
 mod swarm;
 mod systems;
+mod traits;
 mod truthful;
 mod undo;
 mod volumes;
@@ -87,6 +92,10 @@ fn main() -> ExitCode {
     let rooms = [
         lives::trials(),
         home::trials(),
+        own_dns::trials(),
+        flashed::trials(),
+        due::trials(),
+        pulls::trials(),
         volumes::trials(),
         downloads::trials(),
         edge::trials(),

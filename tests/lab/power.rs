@@ -7,6 +7,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("after_a_shutdown_everything_names_skep_start", shutdown),
         ("damaged_files_of_an_engine_are_named_and_cured", damaged),
         ("a_port_that_an_engine_keeps_after_a_power_cut_is_freed", kept_port),
+        ("a_proxy_without_a_container_costs_no_restart_and_a_kept_port_only_one", other_proxy),
         ("options_that_would_stop_an_engine_are_known_before_and_old_ones_go", options),
     ]
 }
@@ -129,6 +130,31 @@ fn kept_port() {
     skep(bench, "up").exits(0).prints("restart docker");
     bench.settles_to("n1", "docker ps -q | wc -l", "1");
     skep(bench, "up").exits(0).prints("Nothing to do");
+}
+
+/// A proxy that outlasts its engine stands for all that a later Docker may do with its ports.
+fn other_proxy() {
+    let bench = &Bench::with_engine("proxy", 1);
+    swarm(bench, &TWO[..1], "", "");
+    let flags = "-proto tcp -host-ip 127.0.0.2 -host-port 8081 -container-ip 127.0.0.1 -container-port 9";
+    bench.on(
+        "n1",
+        &format!("systemd-run sh -c 'exec docker-proxy {flags} 3>/dev/null'; sleep 6; pgrep -x docker-proxy"),
+    );
+    skep(bench, "status").exits(0);
+    skep(bench, "up").exits(0).prints("Nothing to do");
+
+    // The second container is denied a port of that number.
+    let run = "docker run -d -p 127.0.0.1:8081:80";
+    bench.on("n1", &format!("{run} --name first sleeper; {run} sleeper; docker rm -f first"));
+    let stack = "services: {app: {image: localhost/sleeper, deploy: {endpoint_mode: dnsrr}}}";
+    bench.on("n1", "docker tag sleeper localhost/sleeper");
+    std::fs::write(bench.file("new.yml"), stack).unwrap();
+    bench.inventory(&TWO[..1], "stacks: {new: {files: [new.yml]}}\n");
+    skep(bench, "up").exits(0).prints("restart docker");
+    assert_eq!(bench.on("n1", "docker ps -qf name=new_app | wc -l"), "1\n");
+    skep(bench, "up").exits(0).never("restart docker");
+    crate::advice::follow(bench, &["status"], "keeps 8081/tcp");
 }
 
 fn options() {

@@ -14,6 +14,9 @@ mod import;
 #[path = "../lab/laptop.rs"]
 mod laptop;
 mod nfs;
+mod outage;
+#[path = "../lab/phone.rs"]
+mod phone;
 #[expect(dead_code, reason = "what the tests on lab nodes need besides")]
 #[path = "../lab/registry.rs"]
 mod registry;
@@ -41,6 +44,7 @@ fn main() -> ExitCode {
         program: Program::Machines,
         tests: [
             nfs::trials(),
+            outage::trials(),
             import::trials(),
             addresses::trials(),
             first_hour::trials(),
