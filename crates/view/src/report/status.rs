@@ -283,8 +283,9 @@ fn services(status: &Status) -> Table<'static> {
     let mut table = Table::new(&["service", "state", "address"]);
     for health in &status.services {
         let addresses = status.addresses.get(&health.service).map(|all| all.join(" ")).unwrap_or_default();
-        // The reason of a failure stands below the table.
-        let state = if health.needs_help() && !health.rests() {
+        // The reason of a failure stands below the table, unless the numbers alone would look well.
+        let looks_well = health.condition == Condition::Failed && health.running == health.wanted;
+        let state = if health.needs_help() && !health.rests() && !looks_well {
             format!("{}/{} running", health.running, health.wanted)
         } else {
             health.summary()

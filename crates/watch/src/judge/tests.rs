@@ -57,6 +57,8 @@ fn service(replicas: u64, update: &str, tasks: &[(u64, &str, i64)]) -> Look {
             state.strip_prefix("other ").map_or((*state, json!({})), |it| (it, json!({"ForceUpdate": 1})));
         let (desired, error) = if state == "failed" {
             ("shutdown", json!("non-zero exit (3)"))
+        } else if state == "rejected" {
+            ("shutdown", json!("No such image: localhost/web"))
         } else {
             ("running", Value::Null)
         };
@@ -138,6 +140,13 @@ fn old_failures_finished_jobs_and_no_replicas_are_not_problems() {
     let history = [(1, "failed", 5000), (1, "failed", 4000), (1, "failed", 3000), (1, "running", 2000)];
     assert_eq!(kinds(&service(1, "", &history)), []);
     assert_eq!(kinds(&service(0, "", &history[..3])), []);
+}
+
+#[test]
+fn a_missing_image_is_over_once_the_task_runs() {
+    let rejected = [(1, "rejected", 90), (1, "rejected", 80), (1, "rejected", 70)];
+    assert_eq!(kinds(&service(1, "", &[&rejected[..], &[(1, "running", 60)]].concat())), []);
+    assert!(kinds(&service(1, "", &rejected)).contains(&Crashes));
 }
 
 #[test]

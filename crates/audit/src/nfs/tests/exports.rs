@@ -8,10 +8,7 @@ const DIFFERS: &str = "warning: the shares are not exported as the inventory wan
 fn the_server() {
     let versions = |text: &str| nfs(healthy(), "n1", |nfs| nfs.versions = Some(text.to_owned()));
     for (audited, expected) in [
-        (
-            unit(healthy(), |unit| unit.active = "inactive".into()),
-            vec!["warning: the NFS server does not run"],
-        ),
+        (unit(healthy(), |unit| unit.active = "inactive".into()), vec!["error: the NFS server does not run"]),
         (
             unit(healthy(), |unit| unit.enabled = "disabled".into()),
             vec!["warning: the NFS server does not start at boot"],
@@ -22,7 +19,7 @@ fn the_server() {
         ),
         (
             nfs(healthy(), "n1", |nfs| nfs.threads = Some(0)),
-            vec!["warning: nfs-server.service is active, but no kernel thread serves NFS"],
+            vec!["error: nfs-server.service is active, but no kernel thread serves NFS"],
         ),
         (
             versions("+3 +4 +4.1 -4.2"),
@@ -250,7 +247,10 @@ fn the_root_of_nfs4() {
         assert_eq!(said(&audited, &ROOT, "n1"), expected);
     }
     let other = beside(healthy(), "/srv/other 10.0.0.0/8(ro,fsid=0)\n", "");
-    assert_eq!(remedies(&other, &ROOT), ["remove `fsid=0` from /etc/exports:1; then `exportfs -ra`"]);
+    assert_eq!(
+        remedies(&other, &ROOT),
+        ["export a path below /srv/other instead; its other clients need that root"]
+    );
 }
 
 #[cfg(target_os = "linux")]
