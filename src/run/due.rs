@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use skep_event::Command;
 use skep_exec::apply::ask_engine;
 use skep_exec::overlay::try_paths;
 use skep_inventory::model::NodeName;
@@ -10,18 +11,32 @@ use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{Finding, overlay};
 
 use crate::run::failure::Failure;
-use crate::run::joined;
 use crate::run::workflow::Workflow;
+use crate::run::{Run, joined};
 
 /// A single packet may get lost.
 const TRIES: usize = 3;
 
-/// Notes the result of a check. It has not passed while a node is missing in it.
+/// Notes the result of a check. It has not passed while a node is missing that may have caused its failure.
 pub(super) fn note(flow: &mut Workflow<'_>, check: Check, findings: &[Finding]) {
-    let is_complete = flow.run.inventory.nodes.iter().all(|node| flow.fleet.hosts.contains_key(&node.name));
-    if is_complete || !findings.is_empty() {
+    let inventory = flow.run.inventory;
+    let last = check.last_findings(&flow.view());
+    let matters = |node: &NodeName| match check {
+        Check::Ports | Check::Overlay => true,
+        Check::Logins | Check::Page => {
+            let serves = inventory.serve.as_ref().is_some_and(|serve| serve.policy.on.contains(node));
+            serves || last.iter().any(|finding| finding.nodes.contains(node))
+        }
+    };
+    let is_missing = |node: &NodeName| matters(node) && !flow.fleet.hosts.contains_key(node);
+    if !findings.is_empty() || !inventory.nodes.iter().any(|node| is_missing(&node.name)) {
         flow.checked.insert(check, findings.to_vec());
     }
+}
+
+/// `skep up` fails for each check, also with `--limit`. A node command only answers for its own nodes.
+pub(super) fn fails_run(run: &Run<'_>, finding: &Finding) -> bool {
+    run.command == Command::Up || run.choices.concerns(finding)
 }
 
 /// Tries the ports and the overlay networks of all members, if that is due. Returns what still fails.
@@ -37,7 +52,7 @@ pub(super) async fn try_network_again(flow: &mut Workflow<'_>) -> Vec<Finding> {
         note(flow, Check::Overlay, &blocked);
         found.extend(blocked);
     }
-    found.retain(|finding| flow.run.choices.concerns(finding));
+    found.retain(|finding| fails_run(&flow.run, finding));
     found
 }
 

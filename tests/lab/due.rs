@@ -66,6 +66,7 @@ fn serve() {
             .says(":9328/ does not answer")
             .never("The page is at");
     }
+    skep(bench, "up --limit n1").exits(1).says("cannot log in to n2");
     elsewhere(bench, "audit").prints("cannot log in to n2");
     let status = elsewhere(bench, "status").exits(1);
     TWO.iter().for_each(|(node, _)| follow(bench, &status, node));

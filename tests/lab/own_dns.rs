@@ -4,6 +4,7 @@ use std::fs;
 
 use crate::registry;
 use crate::support::{Bench, Run, Test};
+use crate::traits::UFW;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![("the_only_dns_server_is_copied_moved_and_replaced", run)]
@@ -75,6 +76,8 @@ fn set_up(bench: &Bench) {
     bench.inventory(&[("n2", "manager"), ("n3", "worker")], &rest);
     for node in MEMBERS {
         bench.on(node, &format!("echo {nas} nas.lan >>/etc/hosts"));
+        UFW.give(bench, node);
+        bench.on(node, &format!("ufw allow from {}", bench.lab().subnet()));
     }
     skep(bench, "up --download direct").exits(0);
     for node in MEMBERS {

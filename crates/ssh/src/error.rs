@@ -184,7 +184,8 @@ impl Unreachable {
                 false => format!("check the address in the inventory, or `getent hosts {host}`"),
             },
             Self::Connection(error) if error.kind() == io::ErrorKind::ConnectionRefused => format!(
-                "check {server}; if the power was cut during the first boot, its host keys may be empty: on \
+                "check {server}; with `ufw limit`, wait 30 s after five logins; \
+                 if the power was cut during the first boot, its host keys may be empty: on \
                  its console, run `find /etc/ssh -name 'ssh_host_*' -empty -delete; ssh-keygen -A; systemctl restart ssh`"
             ),
             _ => format!("check that the host is switched on and {server}"),

@@ -33,7 +33,7 @@ pub(super) async fn run(flow: &mut Workflow<'_>) {
         due::note(flow, Check::Page, page);
     }
     let mut findings = Vec::from_iter(logins.into_iter().chain(page.into_iter().flatten()));
-    findings.retain(|finding| flow.run.choices.concerns(finding));
+    findings.retain(|finding| due::fails_run(&flow.run, finding));
     if !findings.is_empty() {
         flow.findings.extend(findings.clone());
         (flow.run.sink)(Event::Verified { findings });

@@ -6,6 +6,7 @@ use skep_agent::facts::inspection::network::FilterKind;
 use skep_base::words::list;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::{ClusterView, Finding, advertise};
+use skep_plan::plan::floating;
 use skep_plan::rules::grouped;
 
 use crate::{Reach, Try, TryResult};
@@ -24,8 +25,12 @@ pub(super) fn explain(view: &ClusterView<'_>, reach: &Reach) -> (Vec<Finding>, R
     let nodes = Vec::from_iter(by_node.keys().cloned());
     let message =
         format!("ufw on {} keeps the other nodes from {}", list(&nodes), list(&Vec::from_iter(ports)));
-    let remedy =
-        by_node.iter().map(|(node, tries)| format!("on {node}: `{}`", opening(view, tries))).collect();
+    let remedy = by_node.iter().map(|(node, tries)| {
+        // No try shows whether the nodes hear each other's keepalived.
+        let vrrp = floating::of_node(view.inventory, node).next().map_or("", |_| "; ufw allow to 224.0.0.18");
+        format!("on {node}: `{}{vrrp}`", opening(view, tries))
+    });
+    let remedy = remedy.collect();
     (vec![Finding { remedy, ..Finding::error(message).about(nodes) }], rest)
 }
 

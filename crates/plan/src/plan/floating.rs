@@ -29,6 +29,7 @@ const TEMPLATE: &str = "keepalived.conf.j2";
 const FOR_CONTAINERS: &str = "
 [Service]
 ExecStartPre=-/bin/bash /etc/skep-floating/containers.sh start
+ExecReload=-/bin/bash /etc/skep-floating/containers.sh start
 ExecStopPost=-/bin/bash /etc/skep-floating/containers.sh stop
 ";
 

@@ -90,7 +90,7 @@ fn frozen(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
     let message = format!("{name} does not answer, although the swarm has it as ready: {}", fault.cause);
     Some(
         Finding::warning(message)
-            .remedy(format!("try `skep ssh {name}`; if {name} hangs, switch it off and on")),
+            .remedy(format!("try `skep ssh {name}` in a minute; if {name} hangs, switch it off and on")),
     )
 }
 
