@@ -137,11 +137,8 @@ fn some() {
     let bench = &home("some-move", &FOUR, "n3", |_| String::new());
     readdress(bench, &[("n3", 113), ("n4", 114)]);
     names_first(skep(bench, "status").exits(1), "n3");
-    // A plan puts the worst last, so the missing registry of the lab comes before the address.
-    let mut plan = skep(bench, "plan").never("swarm leave").never("choosing a leader").never("swarm recover");
-    plan.stdout = plan.stdout.split_once("\nwarning: ").unwrap().1.to_owned();
-    assert!(plan.stdout.starts_with("web_app and web_db: cannot look up the image"), "{}", plan.stdout);
-    names_first(plan, "n3");
+    let plan = skep(bench, "plan").never("swarm leave").never("choosing a leader").never("swarm recover");
+    names_first(plan.never("cannot look up the image"), "n3");
     skep(bench, "audit --no-ports").prints("errors\n  n3           has the address").never("swarm leave");
     skep(bench, "up").exits(0).never("error:").never("its record is gone");
     skep(bench, "undo last").exits(6).prints("has written addresses");

@@ -12,6 +12,7 @@ enum Cause {
     Memory,
     Locked,
     Login,
+    Name,
     NoAnswer,
     NoBucket,
     Certificate,
@@ -28,6 +29,7 @@ impl Cause {
             (Cause::Full, &["no space left", "ssh_fx_failure", "quota exceeded"]),
             (Cause::Memory, &["lack memory"]),
             (Cause::Locked, &["already locked"]),
+            (Cause::Name, &["could not resolve host", "dial tcp: lookup"]),
             (
                 Cause::Login,
                 &["permission denied (", "access denied", "access key", "signature we calculated"],
@@ -62,6 +64,9 @@ impl Cause {
             Self::Certificate => {
                 "name your own certificate authority (CA) with `ca: FILE` in the inventory, and run `skep up`"
             }
+            Self::Name => {
+                "check the name in `backup.to`; if only a DNS server in this swarm knows it, add it to /etc/hosts on each node"
+            }
             Self::NoBucket => "make the bucket, or correct `backup.to`; then run `skep up`",
             Self::Damage => "the repository is damaged: run `skep volume repair`",
             Self::NoAnswer => "check that the target is on, and that `backup.to` has its address",
@@ -81,7 +86,7 @@ pub(super) fn holder_fault(holder: &str, words: &str) -> Fault {
         Some(Cause::Full) => fault.help(format!(
             "make room on {holder}, or choose other `backup.holders` or another `backup.folder`"
         )),
-        Some(Cause::Login | Cause::NoAnswer) => {
+        Some(Cause::Login | Cause::Name | Cause::NoAnswer) => {
             fault.help(format!("check that {holder} is on, and run `skep up` for all nodes"))
         }
         _ => fault,
@@ -128,6 +133,7 @@ mod tests {
             ("subprocess ssh: ssh: connect to host nas port 22: Connection refused", Some(Cause::NoAnswer)),
             ("unable to open config file: Stat: Access Denied.", Some(Cause::Login)),
             ("pack 1a2b contains 1 errors: ciphertext verification failed", Some(Cause::Damage)),
+            ("subprocess ssh: ssh: Could not resolve hostname nas.lan", Some(Cause::Name)),
             ("unknown flag: --sparse", None),
         ] {
             assert_eq!(Cause::of(words), cause, "{words}");

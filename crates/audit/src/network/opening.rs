@@ -17,7 +17,7 @@ pub(super) fn open(subject: &InspectedHost<'_>, from: IpAddr, port: u16, protoco
     let iptables = format!("{iptables} -I INPUT -s {from} -p {protocol} --dport {port} -j ACCEPT");
     match kind(subject) {
         Some(FilterKind::Ufw) => {
-            format!("on {node}: `ufw allow from {from} to any port {port} proto {protocol}`")
+            format!("on {node}: `ufw prepend allow from {from} to any port {port} proto {protocol}`")
         }
         Some(FilterKind::Firewalld) => format!(
             "on {node}: `firewall-cmd --permanent --add-rich-rule='rule family={any} source address={from} \

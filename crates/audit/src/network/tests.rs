@@ -154,7 +154,7 @@ fn the_command_is_that_of_the_hosts_own_filter() {
         if (to, port) == ("n2", 4789) { blocked() } else { TryResult::Open }
     };
     for (kind, command) in [
-        (FilterKind::Ufw, "on n2: `ufw allow from 192.168.2.1 to any port 4789 proto udp`"),
+        (FilterKind::Ufw, "on n2: `ufw prepend allow from 192.168.2.1 to any port 4789 proto udp`"),
         (
             FilterKind::Firewalld,
             "rule family=ipv4 source address=192.168.2.1 port port=4789 protocol=udp accept",
