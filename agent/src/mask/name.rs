@@ -34,13 +34,14 @@ pub fn is_secret_name(name: &str) -> bool {
         && (PARTS.iter().any(|part| whole.contains(part)) || words.iter().enumerate().any(is_secret))
 }
 
-/// Whether a value is a switch or the path of a file, and so no secret whatever its name is. `here` labels the node that
-/// has a volume.
+/// Whether a value is a switch, an IP address or the path of a file, and so no secret whatever its name is. `here` labels the
+/// node that has a volume. Plans have addresses under node IDs, which may look like secret names by chance.
 pub(super) fn is_harmless_value(value: &str) -> bool {
     const SWITCHES: [&str; 11] = ["0", "1", "false", "here", "m", "no", "off", "on", "true", "y", "yes"];
     const FOLDERS: [&str; 9] =
         ["/etc/", "/home/", "/mnt/", "/opt/", "/root/", "/run/", "/srv/", "/var/", "~/"];
     SWITCHES.iter().any(|switch| value.eq_ignore_ascii_case(switch))
+        || value.parse::<std::net::IpAddr>().is_ok()
         || FOLDERS.iter().any(|folder| value.starts_with(folder))
 }
 
@@ -63,6 +64,13 @@ fn split_name(name: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_address_under_any_node_id_stays_readable() {
+        let managers = r#"{"k3xpw7d0q2m5n8r1t4v6y9zab":"10.0.0.1"}"#;
+        assert!(is_secret_name("k3xpw7d0q2m5n8r1t4v6y9zab"));
+        assert_eq!(crate::mask::masked(managers), managers);
+    }
 
     #[test]
     fn names_are_judged_by_their_words() {
