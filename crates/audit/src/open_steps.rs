@@ -16,8 +16,8 @@ pub(super) const OPEN_STEPS: Check = Check {
     title: "`skep up` has nothing to change on the node",
     explanation: "The check makes the plan that `skep plan` shows, without stacks and plugins. Steps for a node \
         are a note, because other checks say whether a difference does harm. It is also a note if the plan is \
-        refused, or cannot do something on the node. Hooks do not count. It is a warning if something that \
-        `skep up` has tried, such as a login of `skep serve`, has failed and has not worked since.",
+        refused, or cannot do something on the node. Hooks do not count. It is a warning if a login or the \
+        page of `skep serve` did not work when `skep up` last tried it.",
     examine,
 };
 
@@ -26,12 +26,14 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         let node = &subject.node.name;
         case.plan.filter(|_| case.view.choices.includes(node)).map(|plan| judge(plan, node))
     });
-    let failed = due::findings(case.view).into_iter().filter(|finding| case.view.choices.concerns(finding));
-    findings.extend(
-        failed.map(|finding| {
-            finding.counted_as(Severity::Warning).seen("the labels of the swarm", "skep.due.*")
-        }),
-    );
+    // The audit tries the network between the nodes itself.
+    for check in [due::Check::Logins, due::Check::Page] {
+        for failed in check.last_findings(case.view).into_iter().filter(|it| case.view.choices.concerns(it)) {
+            let warning =
+                failed.counted_as(Severity::Warning).seen(check.label(), "it failed at skep's last try");
+            findings.push(warning.remedy("run `skep up`, which tries it again"));
+        }
+    }
     findings
 }
 
