@@ -54,7 +54,7 @@ impl Failure {
             .map(|kind| kind.with_file(host, root))
             .into_iter()
             .find(|(_, path)| is_no_database(host, path))
-            && !was_only_stopped(host)
+            && (damaged == Damaged::Containerd || !was_only_stopped(host))
         {
             let unit = if damaged == Damaged::Containerd { "containerd" } else { "docker" };
             return Some(Self {
@@ -116,13 +116,9 @@ impl Damaged {
     }
 }
 
-/// A later engine may have files of another format. So an odd file only counts if a start has not succeeded.
+/// A later engine may have files of another format. So an odd file of its own only counts if a start has not succeeded.
 fn was_only_stopped(host: &Host) -> bool {
-    let state = |unit| systemd::property(host, unit, "ActiveState");
-    matches!(
-        (state("docker.service").as_deref(), state("containerd.service").as_deref()),
-        (Ok("inactive"), Ok("inactive" | "active"))
-    )
+    systemd::property(host, "docker.service", "ActiveState").is_ok_and(|state| state == "inactive")
 }
 
 /// Whether a file of bbolt has lost both its headers. They are its first two pages, and a page has 4 to 64 KiB.
