@@ -10,7 +10,7 @@ pub(crate) fn trials() -> Vec<Test> {
 }
 
 /// What differs between two runs: times, sizes, versions, fingerprints, and the name of the swarm.
-const VARIES: &str = r"SHA256:\S+|home-\w{4}|\d+(\.\d+)* ?(ms\b|s\b|[KMG]iB|%)|\d+\.\d+\.\d+\+\S+";
+const VARIES: &str = r"SHA256:\S+|home-\w{4}|(\d+m )?\d+(\.\d+)* ?(ms\b|s\b|[KMG]iB|%)|\d+\.\d+\.\d+\+\S+";
 
 /// A laptop with skep, and three boards.
 pub(crate) fn bench(name: &str) -> Bench {

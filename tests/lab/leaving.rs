@@ -17,7 +17,8 @@ const OWN_OPTIONS: &str = "{\n  \"mtu\": 1400\n}\n";
 
 /// Packages, holds, enabled units, and the files with skep's name or the password.
 const TRACES: &str = "dpkg-query -W -f '${db:Status-Abbrev}${Package} ${Version}\\n' | grep ^.i
-    find /etc /opt /root /srv /usr /var -iname '*skep*'; grep -rls barley /etc /srv /var/lib/skep
+    find /etc /opt /root /srv /usr /var -iname '*skep*' ! -path '/usr/local/lib/systemd/system/*.timer.d'
+    grep -rls barley /etc /srv /var/lib/skep
     systemctl list-units --no-legend --plain 'skep*'; true";
 
 fn each_node() {

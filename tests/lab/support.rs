@@ -1,6 +1,7 @@
 //! A lab of its own for each test, and skep run against it as a user would.
 
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -76,7 +77,19 @@ impl Bench {
             bench.on(&format!("n{number}"), "systemctl start docker");
         }
         bench.use_other_engine(0);
+        bench.put_off_nights(1..=spec.nodes);
         bench
+    }
+
+    /// Keeps the clock from starting a nightly backup in a test that happens to run at 03:00. Tests start their own.
+    fn put_off_nights(&self, numbers: RangeInclusive<usize>) {
+        let script = r"for timer in skep-backup skep-backup-again; do
+            folder=/usr/local/lib/systemd/system/$timer.timer.d
+            mkdir -p $folder && printf '[Timer]\nOnCalendar=\nOnCalendar=2100-01-01\n' >$folder/test.conf
+        done";
+        for number in numbers {
+            self.on(&format!("n{number}"), script);
+        }
     }
 
     /// Gives the nodes after the first `known` ones the programs of [`other_engine`].
@@ -128,6 +141,7 @@ impl Bench {
         let known = self.lab().nodes().len();
         self.lab = Some(start_lab(&spec).expect("the lab grows"));
         self.use_other_engine(known);
+        self.put_off_nights(known + 1..=spec.nodes);
     }
 
     pub(crate) fn lab(&self) -> &Lab {

@@ -61,6 +61,9 @@ fn set_up(bench: &Bench) {
     bench.on("n1", &format!("{}; rm /var/log/starts", in_task("web_wiki", "echo wiki >/data/page")));
     skep(bench, "plan --exit-code").exits(0);
     assert_eq!(bench.on("n2", "systemctl is-active skep-backup.timer").trim(), "active");
+    let time =
+        "systemd-analyze calendar \"$(sed -n s/^OnCalendar=//p /etc/systemd/system/skep-backup.timer)\"";
+    assert!(bench.on("n2", time).contains("Normalized form: *-*-* 03:00:00"));
 }
 
 /// The timer's unit works without the controller, and plain restic reads what it has written.
