@@ -21,14 +21,15 @@ const TRIES: usize = 3;
 pub(super) fn note(flow: &mut Workflow<'_>, check: Check, findings: &[Finding]) {
     let inventory = flow.run.inventory;
     let last = check.last_findings(&flow.view());
-    let matters = |node: &NodeName| match check {
-        Check::Ports | Check::Overlay => true,
+    let members = members(flow);
+    let is_missing = |node: &NodeName| match check {
+        Check::Ports | Check::Overlay => !members.contains(node),
         Check::Logins | Check::Page => {
             let serves = inventory.serve.as_ref().is_some_and(|serve| serve.policy.on.contains(node));
-            serves || last.iter().any(|finding| finding.nodes.contains(node))
+            let matters = serves || last.iter().any(|finding| finding.nodes.contains(node));
+            matters && !flow.fleet.hosts.contains_key(node)
         }
     };
-    let is_missing = |node: &NodeName| matters(node) && !flow.fleet.hosts.contains_key(node);
     if !findings.is_empty() || !inventory.nodes.iter().any(|node| is_missing(&node.name)) {
         flow.checked.insert(check, findings.to_vec());
     }
@@ -44,7 +45,7 @@ pub(super) async fn try_network_again(flow: &mut Workflow<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
     if Check::Ports.is_due(&flow.view()) && !flow.checked.contains_key(&Check::Ports) {
         let members = members(flow);
-        found = joined::findings(&flow.run, &mut flow.fleet, &members).await;
+        found = joined::try_again(&flow.run, &mut flow.fleet, &members).await;
         note(flow, Check::Ports, &found);
     }
     if Check::Overlay.is_due(&flow.view()) && !flow.differences.iter().any(|one| one.is_of_overlay) {

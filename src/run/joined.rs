@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use skep_audit::{Reach, Try, TryResult};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::membership::NodeStanding;
@@ -31,14 +32,36 @@ pub(crate) async fn findings(run: &Run<'_>, fleet: &mut Fleet, joined: &BTreeSet
     } else {
         probes::reach::drive_newcomers(&view, &fleet.sessions, joined).await
     };
-    let findings = skep_audit::joined::findings(&view, &reach, joined);
+    judge(run, fleet, &reach, joined).await
+}
+
+/// The same for members whose ports were closed before. A port that cannot be tried does not count as open.
+pub(crate) async fn try_again(
+    run: &Run<'_>,
+    fleet: &mut Fleet,
+    members: &BTreeSet<NodeName>,
+) -> Vec<Finding> {
+    let reach = probes::reach::drive_newcomers(&run.view(fleet), &fleet.sessions, members).await;
+    let mut findings = judge(run, fleet, &reach, members).await;
+    findings.extend(reach.tries.iter().find_map(untried));
+    findings
+}
+
+fn untried(one: &Try) -> Option<Finding> {
+    let TryResult::Untried(cause) = &one.result else { return None };
+    let message = format!("the way from {} could not be tried: {cause}", one.way());
+    Some(Finding::of(&one.to, message, "run `skep audit`"))
+}
+
+async fn judge(run: &Run<'_>, fleet: &mut Fleet, reach: &Reach, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
+    let findings = skep_audit::joined::findings(&run.view(fleet), reach, joined);
     if findings.is_empty() {
         return findings;
     }
     // The command that opens a port depends on the packet filter of the host. Only an inspection, as in an audit, reads
     // that.
     inspect(run, fleet, &skep_audit::joined::concerned(&findings)).await;
-    skep_audit::joined::findings(&run.view(fleet), &reach, joined)
+    skep_audit::joined::findings(&run.view(fleet), reach, joined)
 }
 
 async fn inspect(run: &Run<'_>, fleet: &mut Fleet, nodes: &BTreeSet<NodeName>) {

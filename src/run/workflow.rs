@@ -218,12 +218,14 @@ impl<'a> Workflow<'a> {
     pub(crate) async fn end_for_all(mut self) -> u8 {
         Box::pin(cut_off::cure(&mut self)).await;
         // A reboot is the advice for blocked overlay networks.
+        let mut still_due = Vec::new();
         if self.run.command == Command::NodeReboot && self.code == Some(exit::OK) {
-            Box::pin(due::try_network_again(&mut self)).await;
+            still_due = Box::pin(due::try_network_again(&mut self)).await;
         }
         Box::pin(due::keep(&mut self)).await;
         let differences = std::mem::take(&mut self.differences);
-        let differences = Box::pin(outcome::remaining(self.connections(), differences)).await;
+        let mut differences = Box::pin(outcome::remaining(self.connections(), differences)).await;
+        differences.extend(still_due);
         let code = self.run.finish_with(&self.result(), differences);
         self.connections().leave().await;
         code

@@ -35,6 +35,11 @@ fn ports() {
         .says("ufw on n1 keeps the other nodes from 2377/tcp, 4789/udp, 7946/tcp and 7946/udp");
     bench.on("n1", "ufw allow 2377/tcp; ufw allow 7946");
     skep(bench, "up").exits(1).says("from 4789/udp");
+    // Nothing can be tried without the other member, so nothing has passed.
+    bench.on("n2", "systemctl stop docker docker.socket");
+    skep(bench, "up --limit n1");
+    bench.on("n2", "systemctl start docker");
+    bench.settles("n1", |members| members.iter().all(|member| member.contains("Ready")));
 
     let engines = || TWO.map(|(node, _)| bench.on(node, "cat /run/docker.pid"));
     let before = engines();

@@ -1,5 +1,6 @@
 //! Tries what `skep up` has set up for `skep serve`: its login to each node, and the port of its page.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -125,14 +126,17 @@ async fn pages(connections: Connections<'_>) -> Option<Vec<Finding>> {
     let view = connections.view();
     let Some(port) = open_port(view.inventory) else { return Some(Vec::new()) };
     let mut findings = Vec::new();
+    let mut is_complete = true;
     for (node, session) in serving(connections) {
         let address = node.host_name.as_ref().unwrap_or(&node.address);
         let is_owed = view.choices.includes(&node.name) || Check::Page.is_due(&view);
         if !is_owed || accepts(address, port).await {
             continue;
         }
-        let direct = TcpStream::connect((address.as_str(), node.login.port.unwrap_or(22)));
-        let own = timeout(PAGE_LIMIT, direct).await.ok()?.ok()?.local_addr().ok()?.ip();
+        let Some(own) = own_address(address, node.login.port.unwrap_or(22)).await else {
+            is_complete = false;
+            continue;
+        };
         let name = &node.name;
         let help = if session.output_of("grep -qix ENABLED=yes /etc/ufw/ufw.conf", 1 << 10).await.is_ok() {
             format!("ufw is on; on {name}: `ufw prepend allow from {own} to any port {port} proto tcp`")
@@ -147,7 +151,13 @@ async fn pages(connections: Connections<'_>) -> Option<Vec<Finding>> {
             help,
         ));
     }
-    Some(findings)
+    (is_complete || !findings.is_empty()).then_some(findings)
+}
+
+/// The address from which this computer connects to a port. None if it cannot.
+async fn own_address(address: &str, port: u16) -> Option<IpAddr> {
+    let stream = timeout(PAGE_LIMIT, TcpStream::connect((address, port))).await.ok()?.ok()?;
+    Some(stream.local_addr().ok()?.ip())
 }
 
 async fn accepts(address: &str, port: u16) -> bool {
