@@ -44,7 +44,8 @@ impl Proxy {
 
 /// `engine_ms` is when the engine has started. None if the engine does not answer.
 pub(super) fn read(host: &Host, engine_ms: i64) -> Option<BTreeSet<String>> {
-    let get = |path: &str| http::get(&host.path(SOCKET), path, Duration::from_secs(5)).ok();
+    let ask = |path: &str| http::get(&host.path(SOCKET), path, Duration::from_secs(5));
+    let get = |path: &str| ask(path).ok();
     let pids = processes::search(host, "docker-proxy");
     if pids.is_empty() {
         return Some(BTreeSet::new());
@@ -58,11 +59,13 @@ pub(super) fn read(host: &Host, engine_ms: i64) -> Option<BTreeSet<String>> {
     proxies.retain(|proxy| {
         !containers.iter().any(|one| may_have(one, &proxy.port(), engine_ms, proxy.started_ms))
     });
-    // An engine outside of a swarm lacks this network.
-    if !proxies.is_empty()
-        && let Some(bridge) = get("/networks/docker_gwbridge")
-    {
-        proxies.retain(|proxy| !GatewayBridge(&bridge).leads_to_mesh(&proxy.target));
+    if !proxies.is_empty() {
+        match ask("/networks/docker_gwbridge") {
+            Ok(bridge) => proxies.retain(|proxy| !GatewayBridge(&bridge).leads_to_mesh(&proxy.target)),
+            // An engine outside of a swarm lacks this network.
+            Err(cause) if cause.ends_with("not found") => {}
+            Err(_) => return None,
+        }
     }
     if proxies.is_empty() {
         return Some(BTreeSet::new());
