@@ -36,6 +36,8 @@ pub(crate) struct Access {
     pub(crate) unlimited: BTreeSet<NodeName>,
     /// Whether a node reaches a registry. Each is asked once in a run.
     pub(super) registries: Mutex<BTreeMap<(NodeName, String), bool>>,
+    /// The registries that have not answered this computer in time.
+    pub(super) silent_registries: Mutex<BTreeSet<String>>,
 }
 
 impl<'a> Connections<'a> {

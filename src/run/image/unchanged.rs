@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_agent::host::locked;
 use skep_docker::{Service, SwarmSnapshot};
 use skep_exec::apply::stack::Manager;
 use skep_stack::convert::Stack;
@@ -57,15 +58,22 @@ pub(super) async fn on_node(
 async fn digests<'n>(
     connections: Connections<'_>,
     manager: &Manager,
-    names: Vec<&'n str>,
+    mut names: Vec<&'n str>,
     logins: &Logins,
 ) -> BTreeMap<&'n str, String> {
+    let silent = &connections.access.silent_registries;
+    names.retain(|name| !locked(silent).contains(&Image::read(name).registry));
     if names.is_empty() {
         return BTreeMap::new();
     }
     let registries = registries(connections, manager).await;
     let ask = async |name| {
-        let (_, digest) = timeout(LIMIT, registries.locate(&Image::read(name), logins)).await.ok()?.ok()?;
+        let image = Image::read(name);
+        let Ok(answer) = timeout(LIMIT, registries.locate(&image, logins)).await else {
+            locked(silent).insert(image.registry.clone());
+            return None;
+        };
+        let (_, digest) = answer.ok()?;
         Some((name, digest))
     };
     join_all(names.into_iter().map(ask)).await.into_iter().flatten().collect()
