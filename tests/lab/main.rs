@@ -64,6 +64,7 @@ mod repository;
 mod rescue;
 mod scan;
 mod serve;
+mod set_up;
 mod stacks;
 mod support;
 mod survive;
@@ -95,6 +96,7 @@ fn main() -> ExitCode {
         own_dns::trials(),
         flashed::trials(),
         due::trials(),
+        set_up::trials(),
         pulls::trials(),
         volumes::trials(),
         downloads::trials(),
