@@ -37,8 +37,10 @@ use clap::{CommandFactory, FromArgMatches};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use skep_exec::fleet::this_computer::IS_LINUX;
 
+use crate::run::commands::power;
+use crate::run::console::log;
+use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::{exit, log, power};
 
 /// Parses the command line, runs the command, and prints at most one error.
 pub fn main() -> ExitCode {

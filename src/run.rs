@@ -3,64 +3,26 @@
 //! This file holds what they share: one run of a command on the hosts of an inventory, with its events, its journal,
 //! its agents and the state of the hosts.
 
-pub(crate) mod ask;
-pub(crate) mod backup;
-mod booting;
-pub(crate) mod bundle;
-pub(crate) mod candidates;
-mod concurrent_runs;
-pub(crate) mod connections;
-mod cut_off;
-mod dialogue;
-mod due;
+pub(crate) mod checks;
+pub(crate) mod commands;
+pub(crate) mod console;
 pub(crate) mod end;
 pub(crate) mod execute;
 pub(crate) mod exit;
 pub(crate) mod failure;
-pub(crate) mod file_warnings;
-mod first_login;
-mod first_tasks;
-mod fleet;
-pub(crate) mod floating;
-pub(crate) mod fresh_boards;
 pub(crate) mod gate;
-mod hidden_input;
-mod history;
 pub(crate) mod image;
 mod incomplete;
 pub(crate) mod inputs;
 pub(crate) mod inventory_change;
-mod joined;
-pub(crate) mod log;
-pub(crate) mod manager;
 pub(crate) mod managers;
-pub(crate) mod members;
+pub(crate) mod nodes;
 pub(crate) mod options;
-mod outcome;
-mod outdated;
 pub(crate) mod outlook;
-mod own_texts;
-mod placed;
-pub(crate) mod plugins;
-pub(crate) mod power;
-pub(crate) mod probes;
-mod read_hosts;
-pub(crate) mod removal;
-mod restoring;
-pub(crate) mod running_hosts;
-pub(crate) mod serve_setup;
-mod settle;
-pub(crate) mod shared_reporter;
-pub(crate) mod ssh_key;
 pub(crate) mod stack;
-pub(crate) mod swarm_keys;
-pub(crate) mod taken_out;
-pub(crate) mod terminal;
-pub(crate) mod undo;
+pub(crate) mod stages;
 pub(crate) mod up;
-pub(crate) mod upgrade;
 pub(crate) mod volume;
-pub(crate) mod watch;
 pub(crate) mod workflow;
 
 use std::collections::BTreeMap;
@@ -87,12 +49,14 @@ use skep_stack::plan::StackPlan;
 use skep_view::report::{self, Cue};
 use tokio::task::JoinSet;
 
-pub(crate) use fleet::{Fleet, Unobserved};
+pub(crate) use nodes::fleet::{Fleet, Unobserved};
 
+use crate::run::console::shared_reporter::SharedReporter;
+use crate::run::console::{ask, log};
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
+use crate::run::nodes::history;
 use crate::run::options::Common;
-use crate::run::shared_reporter::SharedReporter;
 
 /// One run of a command on the hosts of an inventory.
 pub(crate) struct Run<'a> {

@@ -16,13 +16,14 @@ use skep_plan::cluster::health::Health;
 use skep_plan::cluster::{Choices, ClusterView, Severity};
 
 use super::complete;
-use crate::run::probes;
+use crate::run::checks::probes;
 
+use crate::run::console::file_warnings;
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, read_chosen};
 use crate::run::options::Common;
-use crate::run::{Run, exit, file_warnings};
+use crate::run::{Run, exit};
 
 #[derive(Debug, Args)]
 pub(super) struct Audit {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use skep_exec::download::Mode;
 
-use crate::run::bundle;
+use crate::run::commands::bundle;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 

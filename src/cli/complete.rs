@@ -10,7 +10,7 @@ use skep_event::Event;
 use skep_exec::apply::{Record, list, state_dir};
 
 use super::args::Arguments;
-use crate::run::candidates::{candidate, value_of};
+use crate::run::console::candidates::{candidate, value_of};
 use crate::run::exit;
 use crate::run::failure::Failure;
 

@@ -12,9 +12,10 @@ use skep_plan::cluster::Finding;
 use skep_plan::cluster::open_hosts::FIRST_LOGIN;
 use skep_view::report::{Level, finding};
 
+use crate::run::commands::running_hosts;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::{exit, running_hosts};
 
 #[derive(Debug, Args)]
 pub(super) struct Init {

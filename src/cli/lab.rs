@@ -13,9 +13,10 @@ use skep_view::report::{Cell, Printer, Table, Tone};
 use super::complete;
 use super::limit::Scope;
 use crate::cli::demo;
+use crate::run::console::ask;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::{ask, exit};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Arguments {

@@ -12,12 +12,14 @@ use skep_plan::cluster::join;
 use skep_plan::cluster::quorum::one_more;
 
 use super::limit::Scope;
+use crate::run::commands::members;
+use crate::run::commands::removal::{self, Remains};
+use crate::run::console::candidates;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, load_without_files};
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::{Changing, Common};
-use crate::run::removal::{self, Remains};
-use crate::run::{candidates, exit, members, up};
+use crate::run::{exit, up};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum NodeCommand {

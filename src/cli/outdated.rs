@@ -6,7 +6,7 @@ use skep_view::report::{Cell, Table, Tone, error};
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::manager;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::outdated;
 use crate::run::{Run, exit};

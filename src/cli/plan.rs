@@ -8,13 +8,15 @@ use skep_plan::checks::due;
 use skep_plan::plan;
 use skep_view::report::Cue;
 
+use crate::run::console::ssh_key;
 use crate::run::failure::Failure;
 use crate::run::gate;
 use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
-use crate::run::serve_setup;
+use crate::run::stages::serve_setup;
+use crate::run::stages::{fresh_boards, plugins, taken_out};
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit, fresh_boards, managers, outlook, plugins, ssh_key, stack, taken_out, volume};
+use crate::run::{Run, exit, managers, outlook, stack, volume};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Plan {
@@ -42,7 +44,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     let mut plan = plan::make(&flow.view());
     plan.warn(taken_out::warnings(flow.connections()).await);
     plan.warn(due::findings(&flow.view()));
-    crate::run::floating::check(flow.connections(), &stacks, &mut plan).await;
+    crate::run::stages::floating::check(flow.connections(), &stacks, &mut plan).await;
     let mut pending = show(&mut flow, plan).await;
     if let Some(plugins) = plugins::plan(flow.connections()).await {
         let has_problems = !plugins.problems.is_empty();

@@ -11,9 +11,10 @@ use skep_exec::apply::{Ending, FindRunError, Record, find, list, state_dir};
 use skep_view::report::{Cell, Table, Tone, retelling};
 
 use super::complete;
+use crate::run::commands::undo;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::{exit, undo};
 
 #[derive(Debug, Args)]
 pub(super) struct Runs {

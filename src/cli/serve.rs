@@ -18,12 +18,12 @@ use skep_inventory::serve::PORT;
 use skep_stack::ledger::{Ledger, Standing};
 
 use super::limit::Scope;
+use crate::run::commands::watch::messages;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::manager;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
-use crate::run::serve_setup::{Instructions, SecretIs};
-use crate::run::watch::messages;
+use crate::run::stages::serve_setup::{Instructions, SecretIs};
 use crate::run::{Run, exit};
 use crate::serve::reconcile::{self, Question};
 use crate::serve::{control, daemon, forward};

@@ -11,11 +11,12 @@ use skep_inventory::model::{Node, NodeName};
 use skep_view::report;
 
 use super::limit::Scope;
+use crate::run::console::candidates;
+use crate::run::console::terminal::{self, Terminal};
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::{Common, node_name};
-use crate::run::terminal::{self, Terminal};
-use crate::run::{Run, candidates, exit};
+use crate::run::{Run, exit};
 
 #[derive(Debug, Args)]
 pub(super) struct Ssh {

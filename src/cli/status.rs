@@ -8,12 +8,12 @@ use skep_exec::apply::Accounts;
 use skep_view::report::Cue;
 use skep_watch::next_step::NextStep;
 
+use crate::run::commands::watch::{Watched, browser, messages, terminal};
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
 use crate::run::stack::served;
-use crate::run::watch::{Watched, browser, messages, terminal};
 use crate::run::{Run, exit};
 
 /// How long a manager may take to list the services in a single look.

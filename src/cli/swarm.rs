@@ -11,12 +11,13 @@ use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::secrets::{new_root, new_tokens};
 
 use super::limit::Scope;
+use crate::run::commands::swarm_keys::{self, Lock};
+use crate::run::commands::{backup, members};
+use crate::run::console::candidates;
 use crate::run::execute::one_plan;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::{Common, node_name};
-use crate::run::swarm_keys::{self, Lock};
-use crate::run::{backup, candidates, members};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Swarm {

@@ -4,9 +4,9 @@ use clap::Args;
 use clap_complete::engine::ArgValueCandidates;
 
 use super::complete;
+use crate::run::commands::undo;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::undo;
 
 #[derive(Debug, Args)]
 pub(super) struct Undo {

@@ -3,9 +3,9 @@
 use clap::Args;
 use skep_plan::plan::upgrade::Scope;
 
+use crate::run::commands::upgrade;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::upgrade;
 
 #[derive(Debug, Args)]
 pub(super) struct Upgrade {

@@ -16,10 +16,11 @@ use skep_volumes::restore::Restore;
 use skep_volumes::snapshots::Moment;
 
 use super::limit::Scope;
+use crate::run::console::candidates;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
+use crate::run::volume;
 use crate::run::volume::restore::Selection;
-use crate::run::{candidates, volume};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum VolumeCommand {

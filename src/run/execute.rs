@@ -12,13 +12,15 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, membership};
 use skep_plan::plan::Plan;
 
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::image::{ensure, pull};
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
+use crate::run::stages::{placed, restoring};
 use crate::run::volume::ages;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{exit, gate, manager, placed, restoring};
+use crate::run::{exit, gate};
 
 /// Runs a command that has one plan and nothing else.
 pub(crate) async fn one_plan(

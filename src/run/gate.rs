@@ -15,11 +15,12 @@ use skep_plan::plan::layout::Layout;
 use skep_volumes::Catalog;
 use skep_volumes::left_behind::Departure;
 
-use crate::run::connections::Connections;
 use crate::run::image::obtainable;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::stack::hosts;
+use crate::run::stages::restoring;
 use crate::run::volume::catalog::{self, History};
-use crate::run::{manager, restoring};
 
 /// Lets the gate judge a plan of hosts. Sends no request if the plan leaves all tasks alone.
 pub(crate) async fn for_hosts(connections: Connections<'_>, mut plan: Plan) -> Decision<Plan> {

@@ -21,7 +21,7 @@ use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_stack::image_store::{Store, Stored};
 
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// Asks the engines of these nodes at once.
 pub(crate) async fn ask_engines<T>(

@@ -9,10 +9,11 @@ use skep_plan::cluster::Choices;
 use skep_plan::plan::{placed, templates};
 use skep_view::report::{Cue, Printer};
 
+use crate::run::console::file_warnings;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::{Caller, Changing, Common};
-use crate::run::{exit, file_warnings};
 
 /// Reads an inventory, but not the other files that it names. If it is a file of another tool, the error names the
 /// command that imports it.

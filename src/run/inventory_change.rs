@@ -10,9 +10,10 @@ use skep_plan::cluster::revisions::FileState;
 use skep_plan::cluster::{Finding, quorum};
 
 use crate::run::failure::Failure;
+use crate::run::nodes::history;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit, history};
+use crate::run::{Run, exit};
 
 /// A change of the inventory file that is not written yet.
 pub(crate) struct InventoryChange<'a> {

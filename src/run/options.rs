@@ -10,8 +10,8 @@ use skep_inventory::DEFAULT_PATH;
 use skep_inventory::model::NodeName;
 use skep_view::report::Printer;
 
-use super::candidates;
-use super::dialogue::Dialogue;
+use crate::run::console::candidates;
+use crate::run::console::dialogue::Dialogue;
 
 /// Options of every command.
 #[derive(Debug, Clone, Args)]

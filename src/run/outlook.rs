@@ -6,9 +6,10 @@ use skep_base::words::list;
 use skep_event::part::{Intention, Part};
 use skep_plan::plan::Plan;
 
-use crate::run::connections::Connections;
+use crate::run::gate;
+use crate::run::nodes::connections::Connections;
 use crate::run::stack::Stacks;
-use crate::run::{gate, plugins, serve_setup};
+use crate::run::stages::{plugins, serve_setup};
 
 /// The parts of `skep up` before `serve`, in their order.
 #[derive(Clone, Copy, PartialEq, Eq)]

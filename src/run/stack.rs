@@ -27,7 +27,7 @@ pub(crate) mod switch;
 pub(crate) mod volumes;
 mod wanted;
 
-use super::failure::Failure;
+use crate::run::failure::Failure;
 
 pub(crate) use skep_exec::apply::stack::START_LIMIT;
 pub(crate) use wanted::{Stacks, has_slow_writer, read as read_wanted};

@@ -14,24 +14,27 @@ use skep_plan::cluster::{Choices, Finding, open_hosts};
 use skep_plan::plan::swarm::{SwarmAction, replacement};
 use skep_plan::plan::{self, Phase, Plan, Step};
 
-use crate::run::connections::Connections;
+use crate::run::checks::{cut_off, joined};
+use crate::run::commands::backup;
+use crate::run::console::{ask, ssh_key};
 use crate::run::execute;
 use crate::run::failure::Failure;
 use crate::run::gate;
 use crate::run::inputs::WholeInventory;
 use crate::run::inventory_change;
 use crate::run::inventory_change::InventoryChange;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::settle;
+use crate::run::nodes::settle::Differences;
 use crate::run::options::Common;
 use crate::run::outlook::{self, Stage};
-use crate::run::serve_setup;
-use crate::run::settle;
-use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
-use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{
-    Run, ask, backup, cut_off, exit, first_login, first_tasks, floating, fresh_boards, image, incomplete,
-    joined, managers, placed, plugins, restoring, ssh_key, taken_out, volume,
+use crate::run::stages::serve_setup;
+use crate::run::stages::{
+    first_login, first_tasks, floating, fresh_boards, placed, plugins, restoring, taken_out,
 };
+use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::{Run, exit, image, incomplete, managers, volume};
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
 pub(crate) async fn bring_up(

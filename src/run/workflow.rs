@@ -15,13 +15,15 @@ use skep_plan::cluster::{ClusterView, Finding};
 use skep_plan::plan::Plan;
 use skep_view::report::Cue;
 
-use crate::run::connections::{Access, Connections};
+use crate::run::checks::{cut_off, due, outcome};
+use crate::run::console::{ask, own_texts};
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
-use crate::run::manager;
+use crate::run::nodes::connections::{Access, Connections};
+use crate::run::nodes::manager;
 use crate::run::options::Common;
-use crate::run::{Fleet, Run, ask, cut_off, due, exit, outcome, own_texts};
+use crate::run::{Fleet, Run, exit};
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";

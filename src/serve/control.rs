@@ -17,7 +17,7 @@ use super::daemon::{LAST_LOOKS, LastLooks};
 use super::journal::{self, JournalLine};
 use super::watcher::TESTED;
 use super::{RUNTIME, STATE};
-use crate::run::manager;
+use crate::run::nodes::manager;
 use crate::run::{Run, exit};
 
 /// The most that a node may print, in bytes.

@@ -29,10 +29,10 @@ use super::reconcile::Reconciler;
 use crate::run::gate::LimitedNodes;
 use crate::run::volume::{before_update, standby};
 
+use crate::run::console::shared_reporter::SharedReporter;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::image::replaced;
-use crate::run::shared_reporter::SharedReporter;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::outdated::{self, followed_tag};
 

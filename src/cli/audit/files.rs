@@ -11,9 +11,9 @@ use skep_exec::apply::state_dir;
 use skep_view::report::audit_page;
 
 use crate::cli::audit::Audit;
+use crate::run::console::shared_reporter::SharedReporter;
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::shared_reporter::SharedReporter;
 
 /// `--since last` means the newest audit that was saved without a name.
 const LAST: &str = "last";

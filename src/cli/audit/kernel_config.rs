@@ -12,9 +12,9 @@ use skep_view::report;
 
 use super::files::AuditFiles;
 use crate::cli::audit::Audit;
+use crate::run::console::shared_reporter::SharedReporter;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::shared_reporter::SharedReporter;
 use crate::run::{exit, run_id};
 
 /// Checks the configuration, and shows the result as an audit of one node with the file's name.

@@ -11,7 +11,7 @@ use skep_view::report::{Cell, Printer, Table, Tone};
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::manager;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::compose::select::Selection;
 use crate::run::workflow::Workflow;

@@ -19,9 +19,9 @@ use skep_volumes::snapshots::Listed;
 use tokio::io::AsyncWriteExt;
 
 use super::WhichBackup;
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::volume::backups::{self, Backups};
 use crate::run::volume::catalog::{self, Wanted};

@@ -19,9 +19,9 @@ use skep_volumes::standby::Standby;
 use skep_volumes::{Catalog, Repositories, vanished};
 
 use super::WhichBackup;
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::volume::backups::{Backups, target};
 use crate::run::volume::catalog::{self, Sizes, Wanted};

@@ -12,9 +12,9 @@ use skep_view::report::{Level, finding};
 
 use super::pull;
 use super::transfer;
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
-use crate::run::manager;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 
 /// Gives images to the nodes that need them.
 ///

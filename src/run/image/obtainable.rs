@@ -14,7 +14,7 @@ use skep_stack::login::Logins;
 
 use super::resolve::registries;
 use super::{ask_engines, reach, stored};
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// Why nodes cannot get images, by node and image. Nothing is known of a node that does not answer.
 pub(crate) async fn obstacles(

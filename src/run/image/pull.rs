@@ -20,8 +20,8 @@ use skep_view::report::{Level, finding};
 use super::free;
 use super::transfer::Transfer;
 use crate::run::Run;
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 
 /// About how much larger layers are on a disk than compressed.
 const UNPACKED: u64 = 3;

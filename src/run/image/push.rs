@@ -21,10 +21,10 @@ use skep_view::report::Activity;
 use super::transfer::Transfer;
 use super::{ask_engines, pull, stored};
 use crate::run::Run;
-use crate::run::connections::Connections;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 

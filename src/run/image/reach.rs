@@ -13,7 +13,7 @@ use skep_inventory::model::NodeName;
 use skep_stack::image::{HUB, Image};
 
 use super::ask_engines;
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// How long an engine may take. Behind a router that drops its packets, it would try for a minute.
 const LIMIT: Duration = Duration::from_secs(12);

@@ -7,7 +7,7 @@ use skep_exec::fleet::agent_commands::AgentCommands;
 use skep_inventory::model::NodeName;
 use skep_stack::replaced_images;
 
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 
 /// Call it after the services in `updated` run.

@@ -22,7 +22,7 @@ use skep_stack::pushed;
 
 use super::{ask_engines, reach, store, stored, unchanged};
 use crate::run::Run;
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// Resolves the images of a stack. The warning is for plans in which a service gets a local name. `of_project` are the
 /// images on the node of a Compose project.

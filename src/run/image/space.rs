@@ -12,7 +12,7 @@ use skep_inventory::model::NodeName;
 use skep_stack::image_store::Stored;
 
 use super::{ask_engines, free, stored};
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// An image on a node.
 #[derive(Debug, Clone, Serialize)]

@@ -17,7 +17,7 @@ use skep_stack::plan::{NewImage, StackPlan, advice};
 
 use super::resolve::registries;
 use super::{ask_engines, reach, stored};
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 use crate::run::options::Caller;
 

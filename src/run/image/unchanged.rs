@@ -17,7 +17,7 @@ use skep_stack::plan::{ImageSource, Images, Resolved};
 use tokio::time::timeout;
 
 use super::resolve::registries;
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// After this time the engine asks, because only the nodes may reach the registry.
 const LIMIT: Duration = Duration::from_secs(4);

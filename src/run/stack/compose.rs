@@ -16,9 +16,9 @@ use skep_gate::project::ProjectChange;
 use skep_inventory::model::NodeName;
 use skep_stack::compose;
 
-use crate::run::connections::Connections;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 
 /// Does `work` on the node of a project.
 pub(crate) async fn on_node<T>(

@@ -14,8 +14,8 @@ use skep_stack::replaces;
 
 use super::options::Sources;
 use super::project;
-use crate::run::connections::Connections;
 use crate::run::image::ask_engines;
+use crate::run::nodes::connections::Connections;
 
 /// The containers whose changed files are read. That takes time.
 #[derive(Clone, Copy)]

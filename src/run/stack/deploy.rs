@@ -22,18 +22,19 @@ use skep_stack::plan::{Options, Planned, StackPlan, Versions, of_stack};
 use skep_stack::plugins::{Plugin, missing};
 use skep_view::report::{Cue, Level, finding};
 
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::{Caller, Common};
 use crate::run::stack::compose::deploy::{Planner, ProjectWork};
 use crate::run::stack::compose::{self, select};
 use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::{folders, hosts, labels, plugins, project, served, switch};
+use crate::run::stages::restoring;
 use crate::run::volume::{before_update, standby};
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{Run, execute, exit, gate, image, restoring};
+use crate::run::{Run, execute, exit, gate, image};
 
 /// A deployment that is planned.
 pub(crate) struct Prepared<'a> {

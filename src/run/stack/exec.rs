@@ -10,15 +10,15 @@ use skep_exec::fleet::HostSession;
 use skep_plan::cluster::Choices;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::run::connections::Connections;
+use crate::run::console::terminal::{self, Terminal};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::manager;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::compose::on_node;
 use crate::run::stack::compose::select::Selection;
 use crate::run::stack::select;
-use crate::run::terminal::{self, Terminal};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 

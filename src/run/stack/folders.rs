@@ -6,8 +6,8 @@ use skep_base::words::shell_word;
 use skep_exec::fleet::HostSession;
 use skep_stack::plan::Folder;
 
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 
 /// Shell function that creates a folder. Users of a share can replace any part of the path by a link, at any moment. So
 /// it enters each part, checks where it is, and then changes only its working directory.

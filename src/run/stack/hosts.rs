@@ -15,7 +15,7 @@ use skep_stack::hosts::{HostAnswer, Question, questions};
 use skep_stack::plan::ServiceChange;
 use skep_stack::{listeners, plugins, trial};
 
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;

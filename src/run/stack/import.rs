@@ -29,9 +29,10 @@ use crate::run::failure::Failure;
 use crate::run::image::ask_engines;
 use crate::run::inputs::{known_nodes, load, load_without_files};
 use crate::run::inventory_change::push_advice;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit, manager};
+use crate::run::{Run, exit};
 
 /// What to import.
 pub(crate) struct Wanted<'a> {

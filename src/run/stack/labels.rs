@@ -9,7 +9,7 @@ use skep_stack::pins::{self, NewLabel};
 use skep_volumes::new_pins::{self, NewPins};
 use skep_volumes::renames;
 
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Caller;
 use crate::run::volume::catalog;
 

@@ -18,10 +18,10 @@ use skep_watch::details::LogLine;
 
 use super::log_ends::LogEnds;
 use super::merged_logs::{MergedLogs, Next};
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::manager;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::compose::on_node;
 use crate::run::stack::compose::select::Selection;

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 
 use super::options::Sources;
 use super::project;
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// The largest file, in bytes.
 const MOST_BYTES: u64 = 4 << 20;

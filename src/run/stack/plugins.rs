@@ -13,8 +13,8 @@ use skep_stack::plan::Planned;
 use skep_stack::plugins::{Plugin, missing};
 use tokio::time::sleep;
 
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 
 /// How long managers may take to hear of new plugins. Nodes report theirs every 20 seconds.
 const KNOWN: Duration = Duration::from_secs(45);

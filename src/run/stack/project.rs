@@ -13,10 +13,11 @@ use skep_stack::placed::bind_placed;
 use skep_stack::{devices, jobs, volumes};
 use skep_view::report::{Cue, Printer};
 
+use crate::run::console::file_warnings;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
-use crate::run::{exit, file_warnings};
 use skep_exec::content;
 
 /// The files that skep looks for if the user names none. `docker compose` does the same.

@@ -7,8 +7,8 @@ use skep_gate::switch::OldContainer;
 use tokio::time::sleep;
 
 use super::switch::{is, on_nodes};
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 
 /// How long they must stay stopped before a service starts. With its default delay, such a unit needs up to 3 s.
 const QUIET: Duration = Duration::from_secs(4);

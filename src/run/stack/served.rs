@@ -18,9 +18,9 @@ use skep_stack::source::clean;
 use skep_watch::next_step::Checkout;
 
 use crate::run::Run;
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
-use crate::run::manager;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
 

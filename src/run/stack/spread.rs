@@ -11,10 +11,10 @@ use skep_stack::plan::{ServiceAction, ServicePlan, StackPlan, of_stack};
 use skep_stack::spread::{Uneven, uneven};
 
 use super::{START_LIMIT, unknown_stack};
-use crate::run::connections::Connections;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::stack::compose::select::refuse;
 use crate::run::workflow::DO_THIS;

@@ -15,11 +15,11 @@ use skep_stack::placement::eligible;
 use skep_stack::plan::of_stack;
 use skep_stack::trial::{Volume, is_same, volumes};
 
-use crate::run::connections::Connections;
 use crate::run::execute;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::stack::compose::select::refuse;
 use crate::run::workflow::{DO_THIS, Workflow};
@@ -40,7 +40,7 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     )?;
     let mut flow = Workflow::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
     flow.run.words = vec![stack.to_owned()];
-    let mut old = match crate::run::manager::of(&flow.run, &flow.fleet) {
+    let mut old = match crate::run::nodes::manager::of(&flow.run, &flow.fleet) {
         Some(manager) => {
             let swarm = manager.snapshot().await?;
             if of_stack(&swarm.services, stack).next().is_none() {

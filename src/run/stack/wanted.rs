@@ -18,9 +18,9 @@ use skep_stack::plan::{Options, StackPlan};
 use skep_stack::slow_stop::risky_grace;
 use skep_view::report::Cue;
 
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
-use crate::run::manager;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::outlook::{self, Stage};
 use crate::run::stack::compose::deploy::Planner;

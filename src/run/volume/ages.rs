@@ -9,7 +9,7 @@ use skep_plan::cluster::volume_backups::age;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, Plan};
 
-use crate::run::connections::Connections;
+use crate::run::nodes::connections::Connections;
 
 /// The most that a state may have, in bytes.
 const MOST_PRINTED: u64 = 64 << 20;

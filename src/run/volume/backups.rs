@@ -16,8 +16,8 @@ use skep_volumes::snapshots::{Listed, Moment, one_history, pick};
 use skep_volumes::{Catalog, vanished};
 
 use super::catalog;
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 
 /// The number of a target from 0, for the value of `--target`.
 pub(crate) fn target(inventory: &Inventory, typed: Option<usize>) -> Result<usize, Failure> {

@@ -22,8 +22,8 @@ use skep_volumes::copies::is_unique;
 use skep_volumes::{Catalog, Repositories, listing};
 
 use super::measure::{Depth, measure};
-use crate::run::connections::Connections;
-use crate::run::manager;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::options::Caller;
 
 /// Whether the engines measure their volumes. That reads all their folders.

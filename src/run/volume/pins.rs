@@ -16,11 +16,11 @@ use skep_stack::pins;
 use skep_volumes::{listing, new_pins, renames, restored};
 
 use super::catalog::{self, History};
-use crate::run::connections::Connections;
 use crate::run::execute;
-use crate::run::manager;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::options::Caller;
-use crate::run::taken_out;
+use crate::run::stages::taken_out;
 use crate::run::workflow::Workflow;
 
 /// Pins services to the machines that have got their volumes back. Returns whether that is done.

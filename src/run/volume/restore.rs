@@ -14,10 +14,10 @@ use super::backups::{self, Backups};
 use super::catalog::{self, Sizes, Wanted};
 use super::{arrivals, make, standby, warn_of_failed_backups, with_backups};
 use crate::run::Run;
-use crate::run::connections::Connections;
 use crate::run::execute;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
 

@@ -14,9 +14,9 @@ use skep_stack::image_needs::Needs;
 use skep_volumes::Catalog;
 use skep_volumes::standby::Standby;
 
-use crate::run::connections::Connections;
 use crate::run::image::ensure::ensure;
-use crate::run::manager;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::workflow::Workflow;
 
 /// Tells the chosen nodes what services need, and returns the images that those which stand by lack.

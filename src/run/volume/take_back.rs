@@ -12,13 +12,14 @@ use skep_volumes::snapshots::{Listed, Moment};
 use super::backups::Backups;
 use super::catalog::{self, Sizes, Wanted};
 use super::{standby, with_backups};
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::image::ensure::ensure;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::options::Services;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{execute, exit, manager};
+use crate::run::{execute, exit};
 
 pub(crate) async fn run(common: &Common, Services { stack, services, .. }: &Services) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;

@@ -15,9 +15,9 @@ use super::catalog::{self, Wanted};
 use super::restore::{Selection, carry_out, choose};
 use super::{is_first_backup, with_backups};
 use crate::run::Run;
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 

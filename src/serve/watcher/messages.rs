@@ -18,8 +18,8 @@ use skep_watch::Problem;
 use skep_watch::details::WatcherNote;
 use tokio::time::timeout;
 
+use crate::run::commands::watch::monitor::Judgement;
 use crate::run::failure::Failure;
-use crate::run::watch::monitor::Judgement;
 use crate::serve::{Installation, RUNTIME, STATE, installed};
 
 /// The file in [`RUNTIME`] with the deliveries of the last test.

@@ -13,8 +13,8 @@ use skep_plan::plan::serve::{PAGE_PASSWORD, PAGE_PROXY_SECRET};
 use skep_view::web::{Access, TrustedProxy};
 use tokio::net::TcpListener;
 
+use crate::run::commands::watch::live_page::LivePage;
 use crate::run::failure::Failure;
-use crate::run::watch::live_page::LivePage;
 use crate::serve::{Installation, installed, listener};
 
 pub(super) async fn open(

@@ -188,14 +188,14 @@ fn only_the_views_and_the_conversion_name_the_fields_of_dockers_api() {
 
 #[test]
 fn the_base_of_the_workflows_uses_no_feature() {
-    const BASE: &str = "ask booting concurrent_runs connections end exit failure fleet history inputs manager \
-                        read_hosts settle workflow";
-    const FEATURES: &str =
-        "backup bundle execute floating gate image plugins serve_setup stack undo up volume watch";
-    let is_base =
-        |file: &str| file == "src/run.rs" || BASE.split(' ').any(|name| file == format!("src/run/{name}.rs"));
+    const BASE: &str = "console/ask end exit failure inputs workflow";
+    const FEATURES: &str = "commands driver execute gate image stack stages volume";
+    let is_base = |file: &str| {
+        let is_listed = BASE.split(' ').any(|name| file == format!("src/run/{name}.rs"));
+        is_listed || file == "src/run.rs" || file.starts_with("src/run/nodes/")
+    };
     let base: Vec<_> = code().into_iter().filter(|(file, _)| is_base(file)).collect();
-    assert_eq!(base.len(), BASE.split(' ').count() + 1);
+    assert!(base.len() > BASE.split(' ').count() + 1);
     for (file, code) in base {
         let code =
             code.replace("crate::run::", "super::").replace("crate::", "").replace("super::", "crate::");

@@ -14,8 +14,8 @@ use skep_stack::compose::{self, Note, ProjectHealth};
 
 use super::select::{Selected, Selection};
 use super::{executor, on_node};
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 use crate::run::stack::START_LIMIT;
 use crate::run::workflow::Workflow;
 

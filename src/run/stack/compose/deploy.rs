@@ -26,10 +26,10 @@ use skep_stack::plan::{Images, Options, ServiceAction, StackPlan};
 use skep_volumes::{Catalog, folders};
 
 use super::{executor, on_node};
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
 use crate::run::image;
 use crate::run::image::transfer::Transfer;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Caller;
 use crate::run::stack::deploy::DeployMode;
 use crate::run::stack::{project, served};

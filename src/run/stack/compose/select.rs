@@ -8,8 +8,8 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_stack::compose::Document;
 
 use super::on_node;
-use crate::run::connections::Connections;
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
 
 /// A project, and some of its services.
 pub(crate) struct Selection<'i> {

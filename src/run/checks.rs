@@ -1,0 +1,7 @@
+//! Tries what the facts of the hosts cannot show, mostly after a change.
+
+pub(super) mod cut_off;
+pub(super) mod due;
+pub(super) mod joined;
+pub(super) mod outcome;
+pub(crate) mod probes;

@@ -1,0 +1,128 @@
+//! `skep shutdown` and `skep start`.
+
+use std::time::{Duration, Instant};
+
+use skep_base::words::list;
+use skep_event::Command;
+use skep_exec::apply::stack::START_LIMIT;
+use skep_plan::cluster::quorum::quorum;
+use skep_plan::cluster::waits;
+use skep_plan::plan::shutdown;
+use skep_stack::health::Assessment;
+use skep_stack::health::Condition;
+use skep_view::report;
+
+use crate::run::commands::swarm_keys::unlock_managers;
+use crate::run::execute;
+use crate::run::exit;
+use crate::run::failure::Failure;
+use crate::run::inputs::load_without_files;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
+use crate::run::nodes::settle;
+use crate::run::options::Common;
+use crate::run::stack::spread;
+use crate::run::stages::floating;
+use crate::run::workflow::Workflow;
+
+/// How long boards may take to boot after a power cut, unless the user names a time.
+const BOOT: Duration = Duration::from_secs(180);
+
+/// How long skep waits for the last nodes, once most managers are there.
+const LATE: Duration = Duration::from_secs(20);
+
+/// Stops all services, then switches all nodes off.
+pub(crate) async fn shut_down(common: &Common) -> Result<u8, Failure> {
+    let inventory = load_without_files(common)?;
+    let mut flow = Workflow::begin(common, &inventory, Command::Shutdown, &[]).await?;
+    if flow.fleet.hosts.is_empty() {
+        return Ok(flow.end_for_all().await);
+    }
+    let is_done = execute::if_agreed(&mut flow, "Switch them off?", shutdown::shutdown).await;
+    let code = flow.end().await;
+    if is_done {
+        common.printer().note("once the nodes have power again, `skep start` starts the services");
+    }
+    Ok(code)
+}
+
+/// Waits for the nodes to boot, unlocks managers, and starts the services again.
+pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
+    let has_own_limit = common.wait.is_some();
+    let common = &Common { wait: common.wait.or(Some(LATE)), ..common.with_one_plan() };
+    let inventory = load_without_files(common)?;
+    let mut flow = Workflow::begin(common, &inventory, Command::Start, &[]).await?;
+    if !has_own_limit {
+        await_nodes(&mut flow).await?;
+    }
+    unlock_managers(flow.connections()).await?;
+    settle::await_leader(&mut flow).await;
+    let is_started = execute::if_agreed(&mut flow, "Start the services?", shutdown::start).await;
+    if is_started
+        && !flow.accounts.is_empty()
+        && let Some(manager) = manager::of(&flow.run, &flow.fleet)
+        && !spread::after_start(flow.connections(), &manager).await?
+    {
+        flow.code = Some(exit::FAILED);
+    }
+    // Tasks that belong on a node that is off cannot start, and the exit code says that a node is off.
+    let is_whole = flow.fleet.unreachable.is_empty();
+    if is_started
+        && !((!is_whole || await_services(flow.connections()).await?)
+            && floating::await_holders(&mut flow).await)
+    {
+        flow.code = Some(exit::FAILED);
+    }
+    Ok(flow.end_for_all().await)
+}
+
+/// Waits until enough managers answer, and then a little for the other nodes.
+async fn await_nodes(flow: &mut Workflow<'_>) -> Result<(), Failure> {
+    let run = &flow.run;
+    let fleet = &mut flow.fleet;
+    while !fleet.unreachable.is_empty() && !fleet.busy && !run.stop.is_asked() && run.begun.elapsed() < BOOT {
+        let there = run.inventory.managers().filter(|node| fleet.hosts.contains_key(&node.name)).count();
+        let begun = Instant::now();
+        run.look_for_missing(fleet, run.common.connect_timeout, true).await?;
+        // A host that refuses the login fails at once, and waiting does not help.
+        if there >= quorum(run.inventory.managers().count()) || begun.elapsed() < LATE / 2 {
+            break;
+        }
+    }
+    run.look_again(fleet).await;
+    Ok(())
+}
+
+/// Waits until all services run, and names those that do not. Returns whether they run.
+async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
+    let Some(manager) = manager::of(connections.run, connections.fleet) else { return Ok(false) };
+    let begun = Instant::now();
+    let mut named = Vec::new();
+    loop {
+        let mut missing = Assessment::of_all(&manager.task_snapshot().await?);
+        missing.retain(|one| !one.is_scheduled());
+        missing.retain(|one| !one.health.is_well());
+        // A task may fail until its database runs.
+        let starts = missing.iter().any(|one| one.health.condition == Condition::Starting);
+        if missing.is_empty()
+            || connections.run.stop.is_asked()
+            || begun.elapsed() > if starts { START_LIMIT } else { waits::NOTICE }
+        {
+            for one in &missing {
+                let finding = one.finding_with(one.health.summary());
+                connections.run.note(&report::finding(
+                    report::Level::Error,
+                    &finding,
+                    connections.run.common.printer().stderr(),
+                ));
+            }
+            return Ok(missing.is_empty());
+        }
+        let names = Vec::from_iter(missing.into_iter().map(|one| one.health.service));
+        if names != named {
+            connections.run.note(&format!("waiting for {}", list(&names)));
+            named = names;
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+}

@@ -1,0 +1,173 @@
+//! `skep node rm`: nodes leave the swarm and the inventory. With `--purge`, everything of skep leaves their hosts.
+
+use skep_engine::Engine;
+use skep_event::{Command, Event};
+use skep_inventory::edit::remove_node;
+use skep_inventory::model::{Inventory, Node, NodeName};
+use skep_plan::cluster::{ClusterView, Finding, join};
+use skep_plan::plan::swarm::removal::{self, LabelsAfter};
+use skep_plan::plan::{Plan, backup, desire, firewall, floating, purge};
+
+use crate::run::execute;
+use crate::run::failure::Failure;
+use crate::run::inputs::{choices, known_nodes, load};
+use crate::run::inventory_change::{InventoryChange, push_advice};
+use crate::run::options::Common;
+use crate::run::stages::serve_setup;
+use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::{Run, exit};
+
+/// What stays on a host that leaves the inventory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Remains {
+    /// Everything.
+    All,
+    /// Only what skep has not put there.
+    Foreign,
+}
+
+/// Lets nodes leave the swarm, then removes them from the inventory.
+pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains) -> Result<u8, Failure> {
+    let inventory = load(common)?;
+    known_nodes(&inventory, nodes, |unknown| format!("the inventory has no node `{unknown}`"))?;
+    let removal = Removal { nodes, remains };
+    if inventory.nodes.iter().all(|node| nodes.contains(&node.name)) {
+        return removal.end_swarm(common, &inventory).await;
+    }
+    let edit = InventoryChange::prepare(common, |path, text| {
+        nodes.iter().try_fold(text.to_owned(), |text, name| remove_node(path, &text, &name.0))
+    })?;
+    let mut flow = removal.open(common, &inventory).await?;
+    let leaving = removal::with_labels(&flow.view(), nodes, LabelsAfter::Forgotten);
+    let is_done = removal.carry_out(&mut flow, leaving, &edit.inventory).await;
+    if is_done {
+        flow.run.remember(&flow.fleet, &edit.inventory, edit.file_state().as_ref()).await;
+    }
+    let code = flow.end().await;
+    if !is_done {
+        return Ok(code);
+    }
+    edit.write()?;
+    let left = match remains {
+        Remains::All => "Docker and its data stay on the host",
+        Remains::Foreign => "the data in volumes and shares stay on the host",
+    };
+    common.printer().note(&format!("removed {} from {}; {left}", join(nodes), common.inventory.display()));
+    if let Some(advice) = push_advice(&edit.inventory) {
+        common.printer().note(advice);
+    }
+    Ok(code)
+}
+
+struct Removal<'a> {
+    nodes: &'a [NodeName],
+    remains: Remains,
+}
+
+impl Removal<'_> {
+    /// Removes the last nodes. The file stays as it is, because an inventory needs a node.
+    async fn end_swarm(&self, common: &Common, inventory: &Inventory) -> Result<u8, Failure> {
+        if self.remains == Remains::All {
+            let help = "`--purge` ends the swarm, and takes skep off the hosts; docs/leave.md says how to keep the swarm";
+            return Err(Failure::usage("the inventory would have no node left").help(help));
+        }
+        let mut flow = self.open(common, inventory).await?;
+        let holds = flow.connections().ask_manager(Engine::holdings).await?.unwrap_or_default();
+        let leaving = removal::of_all(&flow.view(), holds);
+        let after = Inventory { nodes: Vec::new(), serve: None, ..inventory.clone() };
+        let is_done = self.carry_out(&mut flow, leaving, &after).await;
+        let code = flow.end().await;
+        if is_done {
+            common.printer().note(&format!(
+                "skep has left {}; the data in volumes and shares stay there, and {} is not changed",
+                join(self.nodes),
+                common.inventory.display()
+            ));
+        }
+        Ok(code)
+    }
+
+    async fn open<'a>(&self, common: &'a Common, inventory: &'a Inventory) -> Result<Workflow<'a>, Failure> {
+        let mut run =
+            Run::begin(common, inventory, choices(common, &Default::default()), Command::NodeRm, true)?;
+        run.words = self.nodes.iter().map(ToString::to_string).collect();
+        if self.remains == Remains::Foreign {
+            let keys = |node: &Node| {
+                let mut keys = desire::keys(inventory, node, &run.choices);
+                if self.nodes.contains(&node.name) {
+                    keys.extend(purge::keys());
+                }
+                (node.name.clone(), keys)
+            };
+            run.keys = Some(inventory.nodes.iter().map(keys).collect());
+            run.words.push("--purge".to_owned());
+        }
+        Workflow::open(run, true).await
+    }
+
+    /// Plans, asks and executes. `after` is the inventory without the nodes. Returns whether all is done.
+    async fn carry_out(&self, flow: &mut Workflow<'_>, leaving: Plan, after: &Inventory) -> bool {
+        let serve = serve_setup::removal(flow.connections(), after, self.nodes).await;
+        execute::if_agreed(flow, DO_THIS, |view| self.whole_plan(view, leaving, serve)).await;
+        if self.remains == Remains::Foreign {
+            self.finish_purge(flow).await;
+        }
+        flow.is_well()
+    }
+
+    fn whole_plan(&self, view: &ClusterView<'_>, leaving: Plan, serve: Plan) -> Plan {
+        let nodes = self.nodes;
+        let purge = match self.remains {
+            Remains::All => Plan::default(),
+            Remains::Foreign => purge::plan(view, nodes),
+        };
+        if !purge.refusals.is_empty() {
+            return purge;
+        }
+        if !leaving.refusals.is_empty() {
+            return leaving;
+        }
+        let network =
+            Plan::new(vec![floating::after_removal(view, nodes), firewall::after_removal(view, nodes)]);
+        // The copies move first, so that a failure leaves the node as it is.
+        let mut plan = Plan { phases: Vec::new(), warnings: Vec::new(), ..leaving.clone() };
+        for part in
+            [backup::hand_over(view, nodes), leaving, network, backup::removal(view, nodes), serve, purge]
+        {
+            plan.phases.extend(part.phases);
+            plan.warnings.extend(part.warnings);
+        }
+        plan
+    }
+
+    /// Checks that nothing is left. Then it ends the sessions, because a further request would send the agent again.
+    async fn finish_purge(&self, flow: &mut Workflow<'_>) {
+        if self.nodes.iter().any(|node| flow.fleet.unreachable.contains_key(node)) && !flow.fleet.busy {
+            flow.code = Some(exit::UNREACHABLE);
+        }
+        if !flow.is_well() {
+            return;
+        }
+        flow.look_again().await;
+        let findings = leftovers(purge::plan(&flow.view(), self.nodes));
+        if !findings.is_empty() {
+            (flow.run.sink)(Event::Verified { findings: findings.clone() });
+            flow.findings = findings;
+            flow.code = Some(exit::FAILED);
+        }
+        for node in self.nodes {
+            if let Some(session) = flow.fleet.sessions.remove(node) {
+                session.finish().await;
+            }
+        }
+    }
+}
+
+/// What a second purge would still find.
+fn leftovers(again: Plan) -> Vec<Finding> {
+    let steps = again.steps().map(|(_, step)| {
+        let message = format!("{} is not finished: {}", step.node, step.action.describe().title);
+        Finding::of(&step.node, message, "run the same command again")
+    });
+    steps.chain(again.refusals.iter().cloned()).collect()
+}

@@ -1,0 +1,70 @@
+//! `skep upgrade`: upgrades the packages of all nodes.
+
+use futures_util::future::join_all;
+use skep_agent::resource::{Progress, Receipt};
+use skep_engine::Engine;
+use skep_event::{Command, Event};
+use skep_plan::plan::undo::{PastAction, PastStep};
+use skep_plan::plan::upgrade::offers::{Offers, script};
+use skep_plan::plan::upgrade::{Scope, UpgradeFacts, upgrade};
+use skep_plan::rules::distribution::engines;
+
+use crate::run::commands::undo;
+use crate::run::execute;
+use crate::run::failure::Failure;
+use crate::run::gate;
+use crate::run::inputs::load;
+use crate::run::nodes::connections::Connections;
+use crate::run::options::Common;
+use crate::run::workflow::{DO_THIS, Workflow};
+
+/// Upgrades packages, or only shows the plan.
+pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Result<u8, Failure> {
+    let inventory = load(common)?;
+    let command = if plan_only { Command::UpgradePlan } else { Command::Upgrade };
+    let mut flow = Workflow::begin(common, &inventory, command, &[]).await?;
+    let found = look(flow.connections()).await;
+    if plan_only {
+        let decision = gate::for_hosts(flow.connections(), upgrade(&flow.view(), &found, scope)).await;
+        flow.show(decision.plan());
+        return Ok(flow.end_for_all().await);
+    }
+    let is_done = execute::if_agreed(&mut flow, DO_THIS, |view| upgrade(view, &found, scope)).await;
+    let id = flow.run.id().to_owned();
+    let code = flow.end_for_all().await;
+    if !is_done && has_upgraded(&id) {
+        common.printer().note(&format!(
+            "`skep undo {id}` takes the finished upgrades back, if the sources still have the old versions"
+        ));
+    }
+    Ok(code)
+}
+
+/// A step that has failed leaves nothing to undo.
+fn has_upgraded(run: &str) -> bool {
+    let is_upgrade = |step: &PastStep| matches!(step.what, PastAction::Change(Receipt::Packages(_)));
+    undo::read(run).is_ok_and(|record| record.past_run().list.iter().any(is_upgrade))
+}
+
+/// Asks all hosts at once what apt offers, and a manager which networks are encrypted.
+async fn look(connections: Connections<'_>) -> UpgradeFacts {
+    let run = connections.run;
+    let fleet = connections.fleet;
+    let sink = &run.sink;
+    let sessions = fleet.sessions.iter().filter(|(name, _)| run.choices.includes(name));
+    let has_failed = |printed: &str| Offers::read(printed).trouble.is_some();
+    let asked = sessions.map(|(name, session)| {
+        sink(Event::StepProgress { node: name.clone(), progress: Progress::text("fetching package lists") });
+        async move {
+            let offers = match run.downloads.apt_script(session, &script(engines()), has_failed).await {
+                Ok(printed) => Offers::read(&printed),
+                Err(fault) => Offers::unknown(fault.to_string()),
+            };
+            (name.clone(), offers)
+        }
+    });
+    let offers = join_all(asked).await.into_iter().collect();
+    let encrypted =
+        connections.ask_manager(Engine::encrypted_networks).await.ok().flatten().unwrap_or_default();
+    UpgradeFacts { offers, encrypted }
+}

@@ -1,0 +1,11 @@
+//! Reaches the nodes, and reads them.
+
+pub(super) mod booting;
+pub(super) mod concurrent_runs;
+pub(crate) mod connections;
+pub(super) mod fleet;
+pub(super) mod history;
+pub(crate) mod manager;
+pub(super) mod outdated;
+pub(super) mod read_hosts;
+pub(super) mod settle;

@@ -1,0 +1,93 @@
+//! Reads what this computer knows of the inventory's past, and lets the swarm remember the inventory.
+
+use std::fs;
+use std::path::Path;
+
+use jiff::Timestamp;
+use skep_agent::resource::file::sha256;
+use skep_event::Event;
+use skep_exec::apply::{self, Record, state_dir};
+use skep_inventory::model::Inventory;
+use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::cluster::revisions::{FileState, Revisions};
+use skep_plan::cluster::{LocalHistory, REVISIONS_LABEL};
+use skep_plan::plan::swarm::{SwarmAction, old_inventory, outsiders};
+use skep_plan::plan::undo::PastAction;
+
+use crate::run::{Fleet, Run};
+
+impl Run<'_> {
+    /// Reads the parts of the history that matter for these hosts. A healthy swarm needs no journal.
+    pub(crate) fn history(&self, fleet: &Fleet) -> LocalHistory {
+        let mut history = LocalHistory { file: self.file.clone(), ..LocalHistory::default() };
+        let view = self.view(fleet);
+        let membership = view.membership();
+        match &membership.ours {
+            None => history.backup = apply::backup_notes::newest(self.inventory),
+            Some(roster)
+                if roster.old_name(self.inventory).is_some()
+                    || outsiders::strangers(membership, roster).next().is_some() => {}
+            Some(_)
+                if membership.standings.values().any(|one| matches!(one, NodeStanding::CutOff { .. })) => {}
+            Some(_) => return history,
+        }
+        read_journals(&mut history);
+        history
+    }
+
+    /// Lets the swarm remember that it follows `inventory`, which is in `file`. An old copy is not remembered.
+    pub(crate) async fn remember(&self, fleet: &Fleet, inventory: &Inventory, file: Option<&FileState>) {
+        let view = self.view(fleet);
+        let Some((roster, file)) = view.membership().ours.as_ref().zip(file) else { return };
+        let label =
+            Revisions::of(&roster.cluster).label_after(inventory, file, &self.owner.who, Timestamp::now());
+        let Some(label) = label.filter(|_| old_inventory::doubt(&view).is_none()) else { return };
+        let labelled = apply::label_swarm(&fleet.sessions, &roster.cluster.id, REVISIONS_LABEL, &label);
+        tokio::select! {
+            labelled = labelled => if let Err(fault) = labelled {
+                let cause = format!("the next run notes this inventory in the swarm: {fault}");
+                (self.sink)(Event::Retrying { node: roster.via.clone(), cause });
+            },
+            () = self.stop.asked() => {}
+        }
+    }
+}
+
+/// The state of an inventory file now. None if it is not a plain file.
+pub(crate) fn file_state(path: &Path) -> Option<FileState> {
+    let saved = fs::metadata(path).ok().filter(fs::Metadata::is_file)?.modified().ok()?;
+    let text = skep_base::encoding::decode(skep_base::user_file::read(path).ok()?).ok()?;
+    Some(FileState {
+        computer: crate::run::computer(),
+        path: real(path)?,
+        sum: sum(&text),
+        saved: saved.try_into().ok()?,
+    })
+}
+
+/// What identifies the text of an inventory, however an editor has saved it.
+pub(crate) fn sum(text: &str) -> String {
+    sha256(text.replace(['\r', '\u{feff}'], "").trim_end().as_bytes())[..16].to_owned()
+}
+
+fn real(path: &Path) -> Option<String> {
+    Some(fs::canonicalize(path).ok()?.to_string_lossy().into_owned())
+}
+
+/// Adds the nodes and the names that the inventory file had in earlier runs.
+fn read_journals(history: &mut LocalHistory) {
+    let (Some(file), state) = (&history.file, state_dir()) else { return };
+    for id in apply::list(&state).unwrap_or_default() {
+        if let Ok(record) = Record::read(&state, &id)
+            && let Some(Event::Started { inventory, cluster, nodes, .. }) = record.started()
+            && real(inventory).as_ref() == Some(&file.path)
+        {
+            history.nodes.extend(nodes.iter().cloned());
+            history.names.insert(cluster.clone());
+            history.removed.extend(record.past_run().list.into_iter().filter_map(|step| match step.what {
+                PastAction::Swarm(SwarmAction::Remove { node_id, labels, .. }, _) => Some((node_id, labels)),
+                _ => None,
+            }));
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! Reads the state of the hosts. If the run may change them, it takes their run locks first.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use skep_agent::host::Fault;
+use skep_agent::wire::{Claim, LockOwner};
+use skep_event::{Command, Event};
+use skep_exec::fleet::{self, HostSession, Locked, SessionError};
+use skep_inventory::model::{Node, NodeName};
+use skep_plan::cluster::Host;
+use skep_plan::cluster::open_hosts::needs_keys;
+use skep_plan::plan::desire;
+
+use crate::run::console::ask;
+use crate::run::failure::Failure;
+use crate::run::nodes::outdated::outdated_hosts;
+use crate::run::nodes::{booting, concurrent_runs};
+use crate::run::{Fleet, Run, Unobserved};
+
+/// What was seen of the hosts so far.
+#[derive(Default)]
+struct Readings {
+    fleet: Fleet,
+    looked_at: BTreeMap<NodeName, Instant>,
+    /// The hosts whose state could not be read, with the reason.
+    missed: BTreeMap<NodeName, Unobserved>,
+}
+
+impl<'a> Run<'a> {
+    pub(crate) async fn look(&self, lock: bool) -> Result<Fleet, Failure> {
+        let mut look = Readings::default();
+        self.look_until_free(lock, &mut look).await?;
+        look.fleet.missed_members = self.missed_members(&look.fleet, &look.missed);
+        self.await_booting(lock, &mut look).await?;
+        let Readings { mut fleet, looked_at, missed } = look;
+        for (name, why) in missed {
+            fleet.busy |= matches!(why, Unobserved::Busy(_));
+            let (obstacle, fault) = (why.obstacle(), why.fault(&name));
+            (self.sink)(Event::Unreachable { node: name.clone(), fault: fault.clone(), obstacle });
+            fleet.unreachable.insert(name, fault);
+        }
+        let outdated = outdated_hosts(&fleet.hosts, &looked_at, Instant::now());
+        self.look_again_at(&mut fleet, |name| outdated.contains(name)).await;
+        fleet.history = self.history(&fleet);
+        Ok(fleet)
+    }
+
+    /// Looks at all nodes. If another run started at the same time and stops for this one, waits until it has.
+    async fn look_until_free(&self, lock: bool, look: &mut Readings) -> Result<(), Failure> {
+        let options = self.fleet_options();
+        let mut nodes = self.nodes(|name| self.lost.as_ref() != Some(name));
+        let all = nodes.len();
+        let begun = Instant::now();
+        loop {
+            let busy = self.look_at(&nodes, &options, lock, look).await?;
+            let waits = lock && begun.elapsed() < concurrent_runs::GIVING_WAY;
+            let sessions = look.fleet.sessions.keys();
+            if !waits || !concurrent_runs::is_ours(sessions, &busy, jiff::Timestamp::now()) {
+                let busy = busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner)));
+                look.missed.extend(busy);
+                return Ok(());
+            }
+            if nodes.len() == all {
+                let cause = "another run started at the same time; waiting for it to stop";
+                let retrying = |node: NodeName| Event::Retrying { node, cause: cause.to_owned() };
+                busy.iter().for_each(|(name, _)| (self.sink)(retrying(name.clone())));
+            }
+            nodes.retain(|node| busy.iter().any(|(name, _)| *name == node.name));
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
+    }
+
+    /// Waits for members that may be booting. With `--wait`, skep has waited already.
+    async fn await_booting(&self, lock: bool, look: &mut Readings) -> Result<(), Failure> {
+        let members = &look.fleet.missed_members;
+        let booting = self.nodes(|name| {
+            members.contains(name) && matches!(look.missed.get(name), Some(Unobserved::Away(_)))
+        });
+        if booting.is_empty() || self.common.wait.is_some() {
+            return Ok(());
+        }
+        look.missed.retain(|name, _| booting.iter().all(|node| node.name != *name));
+        let options = fleet::Options { retry_for: booting::LIMIT, ..self.fleet_options() };
+        let busy = self.look_at(&booting, &options, lock, look).await?;
+        look.missed.extend(busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner))));
+        Ok(())
+    }
+
+    /// Looks at some nodes for the first time. Returns those that another run is working on.
+    async fn look_at(
+        &self,
+        nodes: &[Node],
+        options: &fleet::Options,
+        lock: bool,
+        look: &mut Readings,
+    ) -> Result<Vec<(NodeName, LockOwner)>, Failure> {
+        let down = Mutex::new(BTreeSet::new());
+        let down = || down.lock().unwrap_or_else(PoisonError::into_inner);
+        let survey = |node, session| async move {
+            let (name, seen, at) = self.see(node, session, lock).await;
+            down().extend(seen.iter().flat_map(|(_, host)| host.members_that_are_down()));
+            (name, seen, at)
+        };
+        let is_down = |name: &NodeName| down().contains(name);
+        let surveys = fleet::connect_members(nodes, options, Arc::clone(&self.sink), is_down, survey).await;
+        let mut busy = Vec::new();
+        for (name, seen, at) in surveys.map_err(Failure::usage)? {
+            if let Err(why) = &seen {
+                look.fleet.miss(&name, why.obstacle());
+            }
+            let may_be_set_up = self.command.follows_inventory() && self.choices.includes(&name);
+            match seen {
+                Ok((session, host)) => {
+                    look.fleet.add(&name, session, host);
+                    if may_be_set_up && needs_keys(&self.view(&look.fleet), &name) {
+                        look.fleet.add_fresh(&name).await;
+                    } else {
+                        look.looked_at.insert(name, at);
+                    }
+                }
+                Err(Unobserved::Fresh(_)) if may_be_set_up => look.fleet.add_fresh(&name).await,
+                Err(Unobserved::Busy(owner)) => busy.push((name, owner)),
+                Err(why) => drop(look.missed.insert(name, why)),
+            }
+        }
+        Ok(busy)
+    }
+
+    /// Tries the node that the user calls lost. Returns why it does not answer, or None if its SSH server does.
+    pub(crate) async fn confirm_loss(&self, lost: &NodeName) -> Result<Option<Fault>, Failure> {
+        let limit = self.common.connect_timeout.unwrap_or(fleet::SILENCE);
+        if let Some(node) = self.inventory.node(lost)
+            && fleet::is_silent(node, limit).await
+        {
+            return Ok(Some(Fault::new(lost, format!("nothing answers at {}", node.address))));
+        }
+        let mut look = Readings::default();
+        self.look_at(&self.nodes(|name| name == lost), &self.fleet_options(), false, &mut look).await?;
+        if let Some(session) = look.fleet.sessions.remove(lost) {
+            session.finish().await;
+        }
+        Ok(look.missed.remove(lost).filter(|why| why.obstacle().is_none()).map(|why| why.fault(lost)))
+    }
+
+    /// Tries again to reach the hosts that did not answer. Each may take as long as `limit`.
+    pub(crate) async fn look_for_missing(
+        &self,
+        fleet: &mut Fleet,
+        limit: Option<Duration>,
+        lock: bool,
+    ) -> Result<(), Failure> {
+        let nodes = self.nodes(|name| !fleet.hosts.contains_key(name));
+        let options = fleet::Options { connect_timeout: limit, ..self.fleet_options() };
+        let mut look = Readings { fleet: std::mem::take(fleet), ..Readings::default() };
+        let busy = self.look_at(&nodes, &options, lock, &mut look).await;
+        *fleet = look.fleet;
+        busy?;
+        fleet.unreachable.retain(|name, _| !fleet.hosts.contains_key(name));
+        fleet.unreachable.extend(look.missed.into_iter().map(|(name, why)| (name.clone(), why.fault(&name))));
+        Ok(())
+    }
+
+    /// Reads the state of all connected hosts again.
+    pub(crate) async fn look_again(&self, fleet: &mut Fleet) {
+        self.look_again_at(fleet, |_| true).await;
+    }
+
+    /// The same, but does not wait longer than `limit` for any host.
+    pub(crate) async fn look_again_within(&self, fleet: &mut Fleet, limit: Duration) {
+        let surveys = fleet.sessions.iter().map(|(name, session)| async move {
+            let host = tokio::time::timeout(limit, self.survey_again(name, session)).await;
+            (name.clone(), host.unwrap_or(Err(Unobserved::Away(Fault::new(name, "it does not answer")))))
+        });
+        let seen = join_all(surveys).await;
+        take_up(fleet, seen);
+    }
+
+    async fn look_again_at(&self, fleet: &mut Fleet, which: impl Fn(&NodeName) -> bool) {
+        let sessions = fleet.sessions.iter().filter(|(name, _)| which(name));
+        let surveys = sessions
+            .map(|(name, session)| async move { (name.clone(), self.survey_again(name, session).await) });
+        let seen = join_all(surveys).await;
+        take_up(fleet, seen);
+    }
+
+    async fn survey_again(&self, name: &NodeName, session: &HostSession) -> Result<Host, Unobserved> {
+        session.back().await.map_err(Unobserved::Failed)?;
+        match self.survey(name, session, None).await {
+            Err(Unobserved::Failed(_)) if session.is_gone() => {
+                session.back().await.map_err(Unobserved::Failed)?;
+                self.survey(name, session, None).await
+            }
+            seen => seen,
+        }
+    }
+
+    /// Looks at a host for the first time. If the connection is lost meanwhile, connects once more.
+    pub(crate) async fn first_survey(
+        &self,
+        name: &NodeName,
+        session: &HostSession,
+        lock: bool,
+    ) -> Result<Host, Unobserved> {
+        let mut seen = self.survey(name, session, lock.then_some(Claim::Free)).await;
+        if let Err(Unobserved::Failed(fault)) = &seen
+            && session.is_gone()
+        {
+            (self.sink)(Event::Retrying { node: name.clone(), cause: fault.cause.clone() });
+            // It may be rebooting.
+            session.reopen().await.map_err(Unobserved::Away)?;
+            // The agent of the lost connection may still hold the lock.
+            seen = self.survey(name, session, lock.then_some(Claim::Again)).await;
+        }
+        let seen = seen?;
+        if lock && !self.common.reconnect.is_zero() {
+            let (owner, sink) = (self.owner.clone(), Arc::clone(&self.sink));
+            session.keep(fleet::Keep { owner, patience: self.common.reconnect, sink });
+        }
+        Ok(seen)
+    }
+
+    async fn survey(
+        &self,
+        name: &NodeName,
+        session: &HostSession,
+        lock: Option<Claim>,
+    ) -> Result<Host, Unobserved> {
+        let keys = || match &self.keys {
+            Some(keys) => keys.get(name).cloned(),
+            None => self.inventory.node(name).map(|node| desire::keys(self.inventory, node, &self.choices)),
+        };
+        // Both requests are sent at once, the lock first. So no other run can change the host after it was read.
+        let take = async {
+            match lock {
+                Some(claim) => self.take_lock(name, session, claim).await,
+                None => Ok(Locked::AtOnce),
+            }
+        };
+        let survey = || async {
+            let keys = keys().unwrap_or_default();
+            match self.command {
+                Command::Audit => session.inspect(keys, skep_audit::wanted(self.inventory, name)).await,
+                Command::Status => session.survey_usage(keys).await,
+                _ if self.command.follows_inventory() => {
+                    session.survey_shares(keys, skep_audit::shares_wanted(self.inventory, name)).await
+                }
+                _ => session.survey(keys).await,
+            }
+        };
+        let (locked, mut seen) = futures_util::join!(take, survey());
+        if locked? == Locked::AfterWaiting {
+            seen = survey().await;
+        }
+        let fleet::Survey { facts, observed, clock_offset_ms, .. } = seen?;
+        let machine = Some(facts.system.fingerprint()).filter(|known| !known.is_empty());
+        (self.sink)(Event::Surveyed { node: name.clone(), machine });
+        Ok(Host { facts, observed, clock_offset_ms })
+    }
+
+    /// Takes a host's run lock. If the run that holds the lock was killed, this waits until its agent has finished the
+    /// current step. If the controller of that run is silent, this takes over the lock if the user agrees.
+    async fn take_lock(
+        &self,
+        name: &NodeName,
+        session: &HostSession,
+        claim: Claim,
+    ) -> Result<Locked, Unobserved> {
+        let owner = &self.owner;
+        let tell = |cause| (self.sink)(Event::Retrying { node: name.clone(), cause });
+        if claim == Claim::Again
+            && let Ok(locked) = session.take_lock(owner, claim, &tell).await
+        {
+            return Ok(locked);
+        }
+        let claim = if self.common.take_over { Claim::Silent } else { Claim::Free };
+        match session.take_lock(owner, claim, &tell).await {
+            Err(SessionError::Held(holder))
+                if !holder.finishing
+                    && holder.silent().is_some()
+                    && ask::take_over(self.common, &self.reporter, &fleet::busy(name, &holder)).await =>
+            {
+                session.take_lock(owner, Claim::Silent, &tell).await?;
+                // The other run may have changed the host since it was read, so it has to be read again.
+                Ok(Locked::AfterWaiting)
+            }
+            locked => Ok(locked?),
+        }
+    }
+}
+
+/// Notes the state of hosts, or why it is not known.
+fn take_up(fleet: &mut Fleet, seen: Vec<(NodeName, Result<Host, Unobserved>)>) {
+    for (name, host) in seen {
+        match host {
+            Ok(host) => {
+                fleet.obstacles.remove(&name);
+                fleet.hosts.insert(name, host);
+            }
+            Err(missed) => {
+                fleet.miss(&name, missed.obstacle());
+                fleet.unreachable.insert(name.clone(), missed.fault(&name));
+            }
+        }
+    }
+}

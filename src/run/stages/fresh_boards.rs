@@ -1,0 +1,135 @@
+//! Offers the first login for freshly flashed boards that have no `first_login`, and writes that key into the inventory.
+
+use std::pin::pin;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use skep_agent::resource::Progress;
+use skep_base::words::list;
+use skep_event::Event;
+use skep_inventory::edit::{HostName, add_first_login};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::open_hosts::{self, OpenHost, PasswordLogin, needs_keys};
+use skep_plan::plan::swarm::old_inventory;
+
+use crate::run::Run;
+use crate::run::console::{ask, ssh_key};
+use crate::run::failure::Failure;
+use crate::run::inventory_change::InventoryChange;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::history;
+use crate::run::workflow::Workflow;
+
+/// Makes the offer. If the user accepts, the run continues with the changed inventory, which `changed` keeps. Returns the
+/// nodes that have got `first_login`. The plan warns of all others.
+pub(crate) async fn offer<'a>(flow: &mut Workflow<'a>, changed: &'a OnceLock<Inventory>) -> Vec<NodeName> {
+    if flow.code.is_some() || !ask::may_offer(flow.run.common) {
+        return Vec::new();
+    }
+    let (nodes, inventory) = match ask_and_write(flow.connections()).await {
+        Ok(Some(accepted)) => accepted,
+        Ok(None) => return Vec::new(),
+        Err(failure) => {
+            flow.run.note(&format!("skep cannot set up the first login: {}", failure.text()));
+            return Vec::new();
+        }
+    };
+    let run = &mut flow.run;
+    run.inventory = changed.get_or_init(|| inventory);
+    (run.edit, run.file) = (None, history::file_state(&run.common.inventory));
+    flow.fleet.history.file.clone_from(&run.file);
+    tokio::select! {
+        () = record_own_host_keys(flow, &nodes) => {}
+        () = flow.run.stop.asked() => {}
+    }
+    for node in &nodes {
+        if needs_keys(&flow.view(), node) {
+            flow.fleet.add_fresh(node).await;
+        }
+    }
+    flow.look_again().await;
+    nodes
+}
+
+/// Returns the nodes and the new inventory. None if there is nothing to offer, or the user declines.
+async fn ask_and_write(connections: Connections<'_>) -> Result<Option<(Vec<NodeName>, Inventory)>, Failure> {
+    let run = connections.run;
+    let view = connections.view();
+    let boards: Vec<_> = open_hosts::left_open(&view).into_iter().filter(OpenHost::is_fresh).collect();
+    // After a change, an old copy of the inventory would look like the newest one.
+    if boards.is_empty() || old_inventory::doubt(&view).is_some() {
+        return Ok(None);
+    }
+    let change = InventoryChange::during(run, |path, text| {
+        boards.iter().try_fold(text.to_owned(), |text, board| {
+            let host_name = if board.keeps_name { HostName::Keep } else { HostName::OfNode };
+            add_first_login(path, &text, &board.node.name.0, host_name)
+        })
+    })?;
+    ensure_key(run, &boards).await?;
+    if run.stop.is_asked() || !ask::confirm(&run.reporter, &question(run, &boards)) {
+        return Ok(None);
+    }
+    run.note(change.write()?);
+    let nodes: Vec<NodeName> = boards.iter().map(|board| board.node.name.clone()).collect();
+    run.note(&format!("wrote `first_login` for {} to {}", list(&nodes), run.common.inventory.display()));
+    let mut inventory = run.inventory.clone();
+    for node in inventory.nodes.iter_mut().filter(|node| nodes.contains(&node.name)) {
+        node.first_login = change.inventory.node(&node.name).and_then(|node| node.first_login.clone());
+    }
+    Ok(Some((nodes, inventory)))
+}
+
+/// Fails if a board needs a key, and the user has none and wants none. With `first_login`, skep could not log in then.
+async fn ensure_key(run: &Run<'_>, boards: &[OpenHost<'_>]) -> Result<(), Failure> {
+    for board in boards.iter().filter(|board| board.login == Some(PasswordLogin::Armbian)) {
+        if !ssh_key::can_be_installed(board.node).await {
+            let why = format!("{} is freshly flashed, and its first login needs a key file", board.node.name);
+            run.reporter.pause(|| ssh_key::offer(run.common, &why));
+            if !ssh_key::can_be_installed(board.node).await {
+                let help = "make one with `ssh-keygen -t ed25519`, or name yours as `key` in the inventory";
+                return Err(Failure::failed("there is no public key to install").help(help));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn question(run: &Run<'_>, boards: &[OpenHost<'_>]) -> String {
+    let line =
+        |board: &OpenHost<'_>| format!("{} is freshly flashed: {}.\n", board.node.name, board.causes());
+    let rename = match boards.iter().all(|board| board.keeps_name) {
+        true => "",
+        false => "\nA board that is not in a swarm gets the name of its node.",
+    };
+    let file = run.common.inventory.display();
+    let what = match run.command.only_plans() {
+        true => format!("Add `first_login` to {file}, so that `skep up` does the first login?"),
+        false => format!("Add `first_login` to {file}, and do the first login?"),
+    };
+    format!(
+        "{}The first login installs your SSH key, replaces the image's password with a random one, and closes the consoles.\n\
+         Unless the inventory names a password, SSH then accepts only keys.{rename}\n{what}",
+        boards.iter().map(line).collect::<String>()
+    )
+}
+
+/// skep may have recorded the host key of the image, which the first boot replaces.
+async fn record_own_host_keys(Workflow { run, fleet, .. }: &Workflow<'_>, nodes: &[NodeName]) {
+    let sessions = fleet.sessions.iter().filter(|(node, _)| nodes.contains(node));
+    let record = sessions.map(|(node, session)| async move {
+        let progress = Progress::text("checking that the first boot is over");
+        (run.sink)(Event::StepProgress { node: node.clone(), progress });
+        // If the key has changed, the next login says what to do.
+        if let Err(fault) = session.record_own_host_keys().await {
+            (run.sink)(Event::Retrying { node: node.clone(), cause: fault.cause });
+        }
+    });
+    let mut record = pin!(join_all(record));
+    // The lines of these nodes have ended, so they show no progress.
+    if tokio::time::timeout(Duration::from_secs(2), &mut record).await.is_err() {
+        run.note("waiting up to five minutes for the end of the first boot, which makes new host keys");
+        record.await;
+    }
+}

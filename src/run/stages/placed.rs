@@ -1,0 +1,140 @@
+//! Restarts the tasks that were started with older placed files than their nodes have, if `restart` asks for that.
+//!
+//! A deployment does that too, but it knows only the files of this computer, and not every run has one.
+
+use std::collections::BTreeSet;
+
+use skep_agent::resource::{Change, tree};
+use skep_docker::{Service, SwarmSnapshot};
+use skep_event::Command;
+use skep_event::part::Part;
+use skep_exec::apply::stack::Manager;
+use skep_exec::apply::stack::change::StackExecutor;
+use skep_gate::{Decision, Origin, StackChange};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::plan::{Action, Plan};
+use skep_stack::placed::{OnNodes, restarted, stale_tasks};
+
+use crate::run::checks::joined;
+use crate::run::nodes::manager;
+use crate::run::options::Caller;
+use crate::run::stack::START_LIMIT;
+use crate::run::workflow::Workflow;
+use crate::run::{execute, gate};
+
+/// Notes the tasks whose files a plan has just changed. Sends no request if it has changed none.
+pub(crate) async fn note_stale(flow: &mut Workflow<'_>, plan: &Plan) {
+    let changes = changes(flow, plan);
+    // `skep serve` deploys the stacks of the same commit next, and must leave paused services alone.
+    if changes.is_empty() || flow.run.common.caller != Caller::User {
+        return;
+    }
+    let Some((_, swarm)) = read_swarm(flow).await else { return };
+    flow.stale_tasks.extend(changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)));
+}
+
+/// None if the run has no swarm, or cannot read it. The second is a difference.
+async fn read_swarm(flow: &mut Workflow<'_>) -> Option<(Manager, SwarmSnapshot)> {
+    let manager = manager::of(&flow.run, &flow.fleet)?;
+    match manager.snapshot().await {
+        Ok(swarm) => Some((manager, swarm)),
+        Err(error) => {
+            let message = format!("skep cannot check that tasks have the changed files: {error}");
+            let help = "`skep stack restart SERVICE` gives them to a service that binds them";
+            flow.differences.push(Finding::new(&[], message, help).into());
+            None
+        }
+    }
+}
+
+/// A node that joins has its files before its first task.
+fn changes<'p>(flow: &Workflow<'_>, plan: &'p Plan) -> Vec<(&'p NodeName, &'p tree::Change)> {
+    let newcomers = Vec::from_iter(joined::newcomers(plan));
+    let mut changes = Vec::new();
+    for (_, step) in plan.steps() {
+        let Action::Change(Change::Tree(change)) = &step.action else { continue };
+        let restarts =
+            flow.run.inventory.files.iter().any(|placed| placed.restart && placed.to == change.path);
+        if restarts && !newcomers.contains(&step.node) && !flow.has_failed(&step.node) {
+            changes.push((&step.node, change));
+        }
+    }
+    changes
+}
+
+/// Restarts the services that still have such a task. If that is not done, the run names them, because the next one may not know.
+pub(crate) async fn restart_stale(flow: &mut Workflow<'_>) {
+    let stale = std::mem::take(&mut flow.stale_tasks);
+    if stale.is_empty() {
+        return;
+    }
+    let Some((manager, swarm)) = read_swarm(flow).await else { return };
+    let services = services_with(&stale, &swarm);
+    if services.is_empty() {
+        return;
+    }
+    // After a deployment that has failed or was declined, the new files may not fit the old service.
+    if flow.code.is_none() {
+        let connections = flow.connections();
+        let decision = plan_restarts(flow, &manager, &swarm, &services).await;
+        let replace = async |executor: &StackExecutor<'_>| executor.replace(None).await;
+        if let Some(change) = flow.agree_on_services("Restart this with its changed files?", decision)
+            && execute::with_images(connections, &manager, &change, START_LIMIT, replace).await
+        {
+            return;
+        }
+    }
+    flow.differences.extend(services.into_iter().map(|service| not_restarted(service).into()));
+}
+
+/// The restarts that will follow a plan, so that its question can be about them too.
+pub(crate) async fn foreseen_restarts(flow: &Workflow<'_>, plan: &Plan) -> Option<Part> {
+    flow.run.common.open_dialogue()?;
+    let changes = changes(flow, plan);
+    if changes.is_empty() {
+        return None;
+    }
+    let manager = manager::of(&flow.run, &flow.fleet)?;
+    let swarm = manager.snapshot().await.ok()?;
+    let stale = changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)).collect();
+    let services = services_with(&stale, &swarm);
+    if services.is_empty() {
+        return None;
+    }
+    Some(plan_restarts(flow, &manager, &swarm, &services).await.plan().planned.shown.clone().into())
+}
+
+fn services_with<'s>(tasks: &BTreeSet<String>, swarm: &'s SwarmSnapshot) -> Vec<&'s Service> {
+    let has_one = |service: &&Service| {
+        swarm.tasks_of(service).any(|task| task.should_run() && tasks.contains(task.id()))
+    };
+    swarm.services.iter().filter(has_one).collect()
+}
+
+async fn plan_restarts(
+    flow: &Workflow<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+    services: &[&Service],
+) -> Decision<StackChange> {
+    let files = on_nodes(flow);
+    let next = services.iter().map(|service| (*service, restarted(service.spec(), files)));
+    let change = StackChange::replace(next, swarm);
+    gate::for_services(flow.connections(), manager, swarm, &change, Origin::Swarm).await
+}
+
+fn on_nodes<'f>(flow: &'f Workflow<'_>) -> OnNodes<'f> {
+    let has_reached_all =
+        flow.run.choices.limit.is_none() && flow.fleet.unreachable.is_empty() && flow.is_well();
+    if has_reached_all && flow.run.command != Command::Undo {
+        return OnNodes::Current(&flow.run.inventory.files);
+    }
+    OnNodes::Other
+}
+
+fn not_restarted(service: &Service) -> Finding {
+    let name = service.name();
+    let help = format!("if these files are right, run `skep stack restart {name}`");
+    Finding::of_service(name, "its placed files have changed, and it does not run with the new ones", help)
+}

@@ -1,0 +1,170 @@
+//! Installs the volume plugins of the inventory, once the nodes have engines.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use serde_json::Value;
+use skep_base::fetch::engine_help;
+use skep_base::words::list;
+use skep_exec::apply::stack::Manager;
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::{NodeName, PluginKind};
+use skep_plan::cluster::{Finding, Host};
+use skep_plan::plan::Plan;
+use skep_plan::plan::volumes::{self, OWN_PLUGINS, VolumeAction};
+use skep_stack::kept_plugins::{self, InstalledPlugins, missing};
+use skep_stack::login::Logins;
+use skep_stack::program;
+
+use crate::run::Run;
+use crate::run::execute;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
+use crate::run::outlook::{self, Stage};
+use crate::run::stack::Stacks;
+use crate::run::workflow::Workflow;
+
+/// The most that the look at a node's programs may print, in bytes.
+const MOST_PRINTED: u64 = 1 << 20;
+
+/// Compares the plugins of the inventory with those of the nodes, and plans what differs. None if nothing does.
+pub(crate) async fn plan(connections: Connections<'_>) -> Option<Plan> {
+    let Connections { run, fleet, .. } = connections;
+    let taken_out = taken_out(connections);
+    if run.inventory.plugins.is_empty() && taken_out.is_empty() {
+        return None;
+    }
+    let is_ready = |name: &NodeName| {
+        run.choices.includes(name) && fleet.hosts.get(name).and_then(Host::engine).is_some()
+    };
+    let sessions: Vec<_> = fleet.sessions.iter().filter(|(name, _)| is_ready(name)).collect();
+    let looks = sessions.iter().map(|(name, session)| async {
+        let architecture = fleet.hosts[*name].facts.system.architecture.clone();
+        ((*name).clone(), look(run, session, architecture).await)
+    });
+    let mut plan = Plan::default();
+    let mut changes = Vec::new();
+    for (name, seen) in join_all(looks).await {
+        match seen {
+            Ok(seen) => compare(run, &name, &seen, &mut changes, &mut plan),
+            Err(cause) => plan.problems.push(Finding::of(
+                &name,
+                format!("the volume plugins of {name} are not known: {cause}"),
+                "look at `journalctl -u docker` there",
+            )),
+        }
+    }
+    if let Some((_, session)) = sessions.first() {
+        add_rights(session, &mut changes, &mut plan).await;
+    }
+    for (node, name) in taken_out {
+        match users(connections, &node, &name).await {
+            Some(users) if users.is_empty() => changes.push((node, VolumeAction::RemovePlugin { name })),
+            Some(users) => stays(&node, &name, &users).merge_into(&mut plan.warnings),
+            None => {}
+        }
+    }
+    plan.phases = volumes::plugins(&connections.view(), changes).phases;
+
+    (plan != Plan::default()).then_some(plan)
+}
+
+/// The plugins that skep has installed on nodes, and that the inventory no longer has.
+fn taken_out(Connections { run, fleet, .. }: Connections<'_>) -> Vec<(NodeName, String)> {
+    let is_wanted = |name: &&str| run.inventory.plugins.iter().any(|plugin| plugin.name == *name);
+    let mut all = Vec::new();
+    for (node, host) in fleet.hosts.iter().filter(|(node, _)| run.choices.includes(node)) {
+        let noted = host.text(OWN_PLUGINS).unwrap_or_default();
+        all.extend(noted.lines().filter(|name| !is_wanted(name)).map(|name| (node.clone(), name.to_owned())));
+    }
+    all
+}
+
+/// The services and volumes that need a plugin of a node. None if that cannot be read.
+async fn users(connections: Connections<'_>, node: &NodeName, plugin: &str) -> Option<Vec<String>> {
+    let swarm = manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok()?;
+    let engine = Manager::new(connections.fleet.sessions.get(node)?);
+    let volumes = engine.api().get("list the volumes", "/volumes").await.ok()?;
+    Some(kept_plugins::users(plugin, &swarm, &volumes).into_iter().map(str::to_owned).collect())
+}
+
+fn stays(node: &NodeName, plugin: &str, users: &[String]) -> Finding {
+    let message = format!("the plugin {plugin} is not in the inventory, but stays for {}", list(users));
+    Finding::warning_of(
+        node,
+        message,
+        "list it again under `plugins`; `skep up` removes it once no service or volume needs it",
+    )
+}
+
+/// Installs what is missing. Returns whether all nodes have their plugins.
+pub(crate) async fn set_up(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
+    let Some(plan) = plan(flow.connections()).await else { return true };
+    if !plan.is_empty() {
+        outlook::foresee(flow.connections(), stacks, Stage::Plugins).await;
+    }
+    execute::whole(flow, plan).await
+}
+
+async fn look(
+    run: &Run<'_>,
+    session: &HostSession,
+    architecture: String,
+) -> Result<InstalledPlugins, String> {
+    let images = Manager::new(session).api().get("list the plugins", "/plugins").await;
+    let images = images.map_err(|error| error.to_string())?;
+    let is_program = |kind: &PluginKind| matches!(kind, PluginKind::Program { .. });
+    let programs = run.inventory.plugins.iter().filter(|plugin| is_program(&plugin.kind));
+    let programs: Vec<_> = programs.map(|plugin| plugin.name.as_str()).collect();
+    let printed = match programs.is_empty() {
+        true => Vec::new(),
+        false => {
+            let printed = session.output_of(&program::script(&programs), MOST_PRINTED).await;
+            printed.map_err(|fault| fault.to_string())?
+        }
+    };
+    Ok(InstalledPlugins { architecture, images, programs: String::from_utf8_lossy(&printed).into_owned() })
+}
+
+fn compare(
+    run: &Run<'_>,
+    node: &NodeName,
+    seen: &InstalledPlugins,
+    changes: &mut Vec<(NodeName, VolumeAction)>,
+    plan: &mut Plan,
+) {
+    for plugin in &run.inventory.plugins {
+        match missing(plugin, seen) {
+            Ok(action) => changes.extend(action.map(|action| (node.clone(), action))),
+            Err(architecture) => {
+                let message = format!("the plugin {} has no program for {architecture}", plugin.name);
+                Finding::of(node, message, "add it to `program` in the inventory")
+                    .merge_into(&mut plan.problems);
+            }
+        }
+    }
+}
+
+/// Adds the rights that plugins want. Plugins are not installed if the registry does not know them.
+async fn add_rights(session: &HostSession, changes: &mut Vec<(NodeName, VolumeAction)>, plan: &mut Plan) {
+    let manager = Manager::new(session);
+    let logins = Logins::of_environment();
+    let mut known: BTreeMap<String, Value> = BTreeMap::new();
+    for (_, action) in changes.iter_mut() {
+        let VolumeAction::Plugin { name, image, rights, .. } = action else { continue };
+        if !known.contains_key(image) {
+            let found = crate::run::stack::plugins::with_rights(&manager, image, &logins)
+                .await
+                .map(|plugin| plugin.rights)
+                .unwrap_or_else(|cause| {
+                    let message = format!("the plugin {name} cannot be installed: {cause}");
+                    plan.problems.push(Finding::new(&[], message, engine_help(&cause)));
+                    Value::Null
+                });
+            known.insert(image.clone(), found);
+        }
+        rights.clone_from(&known[image]);
+    }
+    plan.warn(logins.warnings());
+    changes.retain(|(_, action)| !matches!(action, VolumeAction::Plugin { rights: Value::Null, .. }));
+}

@@ -1,0 +1,109 @@
+//! The part of `skep up` that finishes a restore of the swarm. Until then, all members are paused.
+
+use std::time::Duration;
+
+use skep_base::words::list;
+use skep_docker::Availability;
+use skep_docker::MemberState;
+use skep_docker::SwarmSnapshot;
+use skep_exec::apply::stack::Manager;
+use skep_plan::cluster::{Finding, restoring, waits};
+use skep_plan::plan::Plan;
+use skep_plan::plan::swarm::{outsiders, rescue};
+use skep_view::report::{Level, finding};
+use skep_volumes::{Repositories, old_labels};
+
+use crate::run::execute;
+use crate::run::exit;
+use crate::run::failure::Failure;
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::settle;
+use crate::run::options::Caller;
+use crate::run::stack::Stacks;
+use crate::run::volume::catalog::{self, History};
+use crate::run::workflow::Workflow;
+
+/// Whether this run finishes a restore. One with `--limit` deploys no stacks, and `skep serve` reads no backups.
+pub(crate) fn is_due(connections: Connections<'_>) -> bool {
+    let common = connections.run.common;
+    common.caller == Caller::User
+        && common.limit.is_empty()
+        && restoring::backup_time(&connections.view()).is_some()
+}
+
+/// Leaves out the tasks of the members that have not come back. They ran at the time of the backup, and seem to run until
+/// the swarm has given their member up.
+pub(crate) fn drop_tasks_of_backup(swarm: &mut SwarmSnapshot) {
+    let back = Vec::from_iter(swarm.members.iter().filter(|member| member.state() == MemberState::Ready));
+    swarm.tasks.retain(|task| back.iter().any(|member| task.is_on(member)));
+}
+
+/// Takes the labels of volumes from the members that do not have their data. Returns whether that is done.
+pub(crate) async fn correct_labels(flow: &mut Workflow<'_>) -> bool {
+    // Until the swarm has given a lost member up, its tasks seem to run.
+    let knows_all =
+        |flow: &Workflow<'_>| flow.view().membership().records().all(|record| record.state != "unknown");
+    settle::look_until(flow, waits::START, Duration::from_secs(2), knows_all).await;
+    let Some(via) = flow.view().manager() else { return false };
+    let catalog = catalog::read(flow.connections(), History::Whole).await;
+    let names = flow.run.inventory.nodes.iter().map(|node| &node.name);
+    let unread = Vec::from_iter(names.filter(|node| !catalog.states.contains_key(node)));
+    let plan = match &catalog.repositories {
+        // The catalog has no error for a swarm that was not read.
+        _ if catalog.swarm.members.is_empty() => return false,
+        Repositories::Failed(fault) if !unread.is_empty() => {
+            let message =
+                format!("{} may have newer data, but the backups cannot be read: {fault}", list(&unread));
+            Plan::refused(vec![Finding::new(&[], message, "switch on these nodes or the target")])
+        }
+        _ => old_labels::plan(&catalog, &via),
+    };
+    if plan == Plan::default() {
+        return true;
+    }
+    let is_done = execute::unasked(flow, plan).await;
+    flow.look_again().await;
+    is_done
+}
+
+/// Lets the members run tasks, and waits for the stacks. Returns whether they run.
+pub(crate) async fn release(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
+    flow.look_again().await;
+    let plan = rescue::end_restore(&flow.view());
+    if flow.run.stop.is_asked() || !execute::unasked(flow, plan).await {
+        return false;
+    }
+    flow.look_again().await;
+    let is_deployed = stacks.deploy(flow).await;
+    let dead = outsiders::after_restore(&flow.view());
+    is_deployed && (dead.is_empty() || execute::whole(flow, dead).await)
+}
+
+/// Says so if the run ends with paused members.
+pub(crate) fn report_unfinished(flow: &mut Workflow<'_>) {
+    let Some(unfinished) = restoring::unfinished(&flow.view()) else { return };
+    let printer = flow.run.common.printer();
+    let style = printer.stderr();
+    if !is_due(flow.connections()) {
+        return flow.run.note(&finding(Level::Warning, &unfinished, style));
+    }
+    let help = "fix what is reported above, and run `skep up`. To start a stack as it is in the backup, take it out of \
+                the inventory first";
+    flow.run.note(&finding(Level::Error, &Finding::new(&[], unfinished.message, help), style));
+    flow.code.get_or_insert(exit::FAILED);
+}
+
+/// The swarm as it will be after its restore. None unless a restore has paused all its members.
+pub(crate) async fn as_released(
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+) -> Result<Option<SwarmSnapshot>, Failure> {
+    if swarm.members.iter().any(|member| member.takes_tasks()) || !manager.api().is_restoring().await? {
+        return Ok(None);
+    }
+    let mut released = swarm.clone();
+    for member in released.members.iter_mut().filter(|member| member.is_paused()) {
+        member.set_availability(Availability::Active);
+    }
+    Ok(Some(released))
+}
