@@ -1,4 +1,4 @@
-//! The workflows behind the commands, each as a list of steps.
+//! The workflows behind the commands. Start at [`stages`] and their [`driver`].
 //!
 //! This file holds what they share: one run of a command on the hosts of an inventory, with its events, its journal,
 //! its agents and the state of the hosts.
@@ -6,22 +6,19 @@
 pub(crate) mod checks;
 pub(crate) mod commands;
 pub(crate) mod console;
+pub(crate) mod driver;
 pub(crate) mod end;
 pub(crate) mod execute;
 pub(crate) mod exit;
 pub(crate) mod failure;
 pub(crate) mod gate;
 pub(crate) mod image;
-mod incomplete;
 pub(crate) mod inputs;
 pub(crate) mod inventory_change;
-pub(crate) mod managers;
 pub(crate) mod nodes;
 pub(crate) mod options;
-pub(crate) mod outlook;
 pub(crate) mod stack;
 pub(crate) mod stages;
-pub(crate) mod up;
 pub(crate) mod volume;
 pub(crate) mod workflow;
 
@@ -75,6 +72,8 @@ pub(crate) struct Run<'a> {
     file: Option<FileState>,
     /// The change of that file which this run has yet to write.
     edit: Option<&'a InventoryChange<'a>>,
+    /// The inventory before that change, if all nodes are to get what follows from it.
+    before: Option<&'a Inventory>,
     /// The run that this one undoes.
     undoes: Option<String>,
     /// What the user typed after the command.
@@ -213,6 +212,7 @@ impl<'a> Run<'a> {
             undoes: None,
             file: history::file_state(&common.inventory),
             edit: None,
+            before: None,
             words: Vec::new(),
             lost: None,
             keys: None,

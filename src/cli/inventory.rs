@@ -15,10 +15,11 @@ use skep_stack::unmatched;
 
 use crate::cli::init;
 use crate::run::console::candidates;
+use crate::run::driver::managers;
 use crate::run::failure::Failure;
 use crate::run::options::{Common, node_name};
 use crate::run::stack::project::{converted, request};
-use crate::run::{exit, inputs, managers, stack};
+use crate::run::{exit, inputs, stack};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Arguments {

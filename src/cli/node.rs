@@ -15,11 +15,12 @@ use super::limit::Scope;
 use crate::run::commands::members;
 use crate::run::commands::removal::{self, Remains};
 use crate::run::console::candidates;
+use crate::run::driver::{self, Goal, Request};
+use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::inputs::{WholeInventory, choices, load_without_files};
+use crate::run::inputs::{WholeInventory, choices, load_without_files, other_version, read_quietly};
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::{Changing, Common};
-use crate::run::{exit, up};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum NodeCommand {
@@ -198,14 +199,25 @@ fn advised(failure: Failure, help: Option<String>) -> Failure {
     }
 }
 
-/// Does what the changed inventory says about these nodes. The file stays as it is if the plan is refused or declined.
+/// Does what the changed inventory says about these nodes, and what follows from that for the others, unless the user has
+/// set a limit. The file stays as it is if the plan is refused or declined.
 async fn bring_up(
     common: &Common,
     nodes: Vec<NodeName>,
     change: &InventoryChange<'_>,
     changing: &Changing,
 ) -> Result<u8, Failure> {
-    let common = &Common { limit: nodes, ..common.clone() };
-    let inventory = WholeInventory::after(common, change).await?;
-    up::bring_up(common, &inventory, choices(common, changing), Some(change)).await
+    let limited = &Common { limit: nodes, ..common.clone() };
+    let inventory = &WholeInventory::after(limited, change).await?;
+    let mut before = None;
+    if common.limit.is_empty() {
+        before = Some(other_version(common, read_quietly(common)?, inventory).await?);
+    }
+    let request = Request {
+        inventory,
+        choices: choices(limited, changing),
+        edit: Some(change),
+        before: before.as_ref(),
+    };
+    driver::run(limited, request, Goal::Apply).await
 }

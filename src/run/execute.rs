@@ -12,7 +12,9 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, membership};
 use skep_plan::plan::Plan;
 
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
+use crate::run::gate;
 use crate::run::image::{ensure, pull};
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
@@ -20,7 +22,6 @@ use crate::run::options::Common;
 use crate::run::stages::{placed, restoring};
 use crate::run::volume::ages;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{exit, gate};
 
 /// Runs a command that has one plan and nothing else.
 pub(crate) async fn one_plan(
@@ -88,7 +89,7 @@ pub(crate) async fn part(flow: &mut Workflow<'_>, part: Plan) -> bool {
             for refusal in &refused.plan().refusals {
                 flow.run.print_failure(&Failure::failed(&refusal.message).help(refusal.help()));
             }
-            flow.code = Some(exit::FAILED);
+            flow.halt = Some(Halt::Failed);
             false
         }
     }
@@ -102,7 +103,7 @@ pub(crate) async fn steps(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool
         Ok(before) => before,
         Err(failure) => {
             run.print_failure(&failure);
-            flow.code = Some(exit::FAILED);
+            flow.halt = Some(Halt::Failed);
             return false;
         }
     };

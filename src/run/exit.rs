@@ -32,6 +32,29 @@ pub(crate) const ALL: &[(u8, &str)] = &[
     (INTERRUPTED, "ended at once by a second Ctrl-C; run the command again to continue"),
 ];
 
+/// Why work has not begun or not ended well, apart from failed steps.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Halt {
+    Refused,
+    /// The user has said no, or has pressed Ctrl-C.
+    Declined,
+    /// The cause is printed already.
+    Failed,
+    Unreachable,
+    Usage,
+}
+
+impl Halt {
+    pub(crate) fn code(self) -> u8 {
+        match self {
+            Self::Refused => REFUSED,
+            Self::Declined | Self::Failed => FAILED,
+            Self::Unreachable => UNREACHABLE,
+            Self::Usage => USAGE,
+        }
+    }
+}
+
 /// The table of all codes.
 pub(crate) fn table() -> String {
     ALL.iter().map(|(code, meaning)| format!("{code:>5}  {meaning}\n")).collect()

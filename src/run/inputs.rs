@@ -99,6 +99,22 @@ fn complete(common: &Common, mut inventory: Inventory) -> Result<Inventory, Fail
     Ok(inventory)
 }
 
+/// Completes the inventory before or after an edit like `known`, without its warnings and without asking for its secrets again.
+pub(crate) async fn other_version(
+    common: &Common,
+    mut other: Inventory,
+    known: &Inventory,
+) -> Result<Inventory, Failure> {
+    other.templates.folder.clone_from(&known.templates.folder);
+    skep_inventory::attach(&mut other).map_err(|wrong| failure(common, &wrong))?;
+    this_computer::recognise(&mut other);
+    aliases::look_up(&mut other).await;
+    if let (Some(backup), Some(known)) = (&mut other.backup, &known.backup) {
+        backup.secrets.clone_from(&known.secrets);
+    }
+    Ok(other)
+}
+
 /// Fails with the message of `unknown` if the inventory lacks one of these nodes.
 pub(crate) fn known_nodes(
     inventory: &Inventory,

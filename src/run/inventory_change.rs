@@ -12,7 +12,6 @@ use skep_plan::cluster::{Finding, quorum};
 use crate::run::failure::Failure;
 use crate::run::nodes::history;
 use crate::run::options::Common;
-use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
 /// A change of the inventory file that is not written yet.
@@ -100,23 +99,16 @@ impl<'a> InventoryChange<'a> {
 }
 
 /// Writes the run's change of the inventory, once the user has agreed. Returns whether the run continues.
-pub(super) fn write_edit(flow: &mut Workflow<'_>) -> bool {
-    let Some(edit) = flow.run.edit else { return true };
-    match edit.write() {
-        Ok(note) => {
-            flow.run.note(note);
-            if !note.is_empty() {
-                flow.run.note(push_advice(flow.run.inventory).unwrap_or_default());
-            }
-            flow.run.edit = None;
-            flow.run.file = history::file_state(edit.path);
-        }
-        Err(failure) => {
-            flow.run.reporter.pause(|| failure.print(&flow.run.common.printer()));
-            flow.code = Some(failure.code);
-        }
+pub(super) fn write_edit(run: &mut Run<'_>) -> bool {
+    let Some(edit) = run.edit else { return true };
+    let Ok(note) = edit.write().inspect_err(|failure| run.print_failure(failure)) else { return false };
+    run.note(note);
+    if !note.is_empty() {
+        run.note(push_advice(run.inventory).unwrap_or_default());
     }
-    flow.code.is_none()
+    run.edit = None;
+    run.file = history::file_state(edit.path);
+    true
 }
 
 /// A refused change is not written, so the refusal must name the lines that the nodes have in the present text.

@@ -1,11 +1,126 @@
-//! The stages of `skep up`.
+//! The stages that make a cluster what its inventory says, in their order. [`super::driver`] plans and runs them.
 
-pub(super) mod first_login;
-pub(super) mod first_tasks;
-pub(crate) mod floating;
-pub(crate) mod fresh_boards;
+mod copied_cards;
+mod first_login;
+mod first_tasks;
+pub(super) mod floating;
+pub(super) mod fresh_boards;
+mod hosts;
+mod last_hooks;
 pub(super) mod placed;
-pub(crate) mod plugins;
+mod plugins;
 pub(super) mod restoring;
 pub(crate) mod serve_setup;
-pub(crate) mod taken_out;
+mod services;
+mod swarm;
+pub(super) mod taken_out;
+
+use futures_util::future::LocalBoxFuture;
+use skep_event::part::Intention;
+use skep_inventory::model::Inventory;
+
+use self::Need::{Done, Usable};
+use self::Stage::*;
+use crate::run::driver::{Agenda, Outcome, Planned};
+use crate::run::nodes::connections::Connections;
+use crate::run::workflow::Workflow;
+
+/// Each stage, with what it needs of those before it.
+pub(super) const STAGES: &[(Stage, &[Need])] = &[
+    (FirstLogin, &[]),
+    (CopiedCards, &[Done(FirstLogin)]),
+    (Hosts, &[Done(CopiedCards)]),
+    (Swarm, &[Done(Hosts)]),
+    (Data, &[Usable(Swarm)]),
+    (Plugins, &[Done(Data)]),
+    (Stacks, &[Done(Plugins)]),
+    (OtherStacks, &[Done(Stacks)]),
+    (EndOfRestore, &[Done(OtherStacks)]),
+    (FirstTasks, &[Done(Swarm), Done(EndOfRestore)]),
+    // A stack that fails must not keep its fix from arriving.
+    (Serve, &[Done(Swarm)]),
+    // An address may be that of `skep serve`.
+    (FloatingAddresses, &[Done(FirstTasks), Done(Serve)]),
+    (LateImages, &[Done(Hosts)]),
+    (PlacedFiles, &[]),
+    (LastHooks, &[Done(Hosts)]),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    FirstLogin,
+    CopiedCards,
+    Hosts,
+    Swarm,
+    Data,
+    Plugins,
+    Stacks,
+    OtherStacks,
+    EndOfRestore,
+    FirstTasks,
+    Serve,
+    FloatingAddresses,
+    LateImages,
+    PlacedFiles,
+    LastHooks,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Need {
+    Done(Stage),
+    /// [`Outcome::Usable`] is enough.
+    Usable(Stage),
+}
+
+impl Stage {
+    /// What it would do now. The stages before it may change that.
+    pub(super) async fn plan(self, connections: Connections<'_>, agenda: &Agenda) -> Vec<Planned> {
+        match self {
+            Hosts => Box::pin(hosts::plan(connections, agenda)).await,
+            Plugins => Box::pin(plugins::plan(connections)).await,
+            Stacks => Box::pin(agenda.stacks.plan(connections)).await,
+            OtherStacks => Box::pin(services::plan_others(connections)).await,
+            Serve => Box::pin(serve_setup::plan(connections)).await,
+            // The plan of the hosts shows their steps.
+            FirstLogin | CopiedCards | Swarm | FloatingAddresses | LastHooks => Vec::new(),
+            // These only finish what other stages have begun.
+            Data | EndOfRestore | FirstTasks | LateImages | PlacedFiles => Vec::new(),
+        }
+    }
+
+    /// Its line in the plan of a rescue, which has no swarm to compare with.
+    pub(super) fn intention(self, inventory: &Inventory) -> Option<Intention> {
+        match self {
+            Swarm => Some(swarm::intention()),
+            Plugins => plugins::intention(inventory),
+            Stacks => services::intention(inventory),
+            Serve => serve_setup::intention(inventory),
+            _ => None,
+        }
+    }
+
+    /// Plans again, applies and verifies.
+    pub(super) fn apply<'f>(
+        self,
+        flow: &'f mut Workflow<'_>,
+        agenda: &'f mut Agenda,
+    ) -> LocalBoxFuture<'f, Outcome> {
+        match self {
+            FirstLogin => Box::pin(first_login::apply(flow, agenda)),
+            CopiedCards => Box::pin(copied_cards::apply(flow, agenda)),
+            Hosts => Box::pin(hosts::apply(flow, agenda)),
+            Swarm => Box::pin(swarm::apply(flow, agenda)),
+            Data => Box::pin(services::follow_data(flow)),
+            Plugins => Box::pin(plugins::apply(flow, agenda)),
+            Stacks => Box::pin(services::deploy(flow, agenda)),
+            OtherStacks => Box::pin(services::pin_others(flow, agenda)),
+            EndOfRestore => Box::pin(restoring::release(flow, agenda)),
+            FirstTasks => Box::pin(first_tasks::apply(flow)),
+            Serve => Box::pin(serve_setup::apply(flow)),
+            FloatingAddresses => Box::pin(floating::apply(flow)),
+            LateImages => Box::pin(swarm::supply_again(flow, agenda)),
+            PlacedFiles => Box::pin(placed::apply(flow, agenda)),
+            LastHooks => Box::pin(last_hooks::apply(flow, agenda)),
+        }
+    }
+}

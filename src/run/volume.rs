@@ -5,7 +5,7 @@ pub(crate) mod backups;
 pub(crate) mod before_update;
 pub(crate) mod catalog;
 pub(crate) mod measure;
-mod pins;
+pub(super) mod pins;
 pub(crate) mod restore;
 pub(crate) mod standby;
 pub(crate) mod swarm_file;
@@ -29,11 +29,9 @@ use skep_volumes::moves::{self, Move};
 use skep_volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
 
 use self::catalog::{History, Sizes, Wanted};
-pub(crate) use self::pins::plan_for_others;
-pub(super) use self::pins::{follow_restored, pin_others};
 
 use crate::run::execute;
-use crate::run::exit;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::gate;
 use crate::run::inputs::load_without_files;
@@ -176,7 +174,7 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
             .await;
     let wanted = &Move { volume: catalog.data_name(&wanted.volume), ..wanted.clone() };
     if !make(&mut flow, moves::plan(&catalog, wanted)).await
-        && flow.code.is_none()
+        && flow.halt.is_none()
         && !flow.run.stop.is_asked()
     {
         flow.look_again().await;
@@ -194,7 +192,7 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
 async fn make(flow: &mut Workflow<'_>, plan: Plan) -> bool {
     let has_problems = !plan.problems.is_empty();
     if execute::if_agreed(flow, DO_THIS, |_| plan).await && has_problems {
-        flow.code = Some(exit::FAILED);
+        flow.halt = Some(Halt::Failed);
     }
     flow.is_well()
 }

@@ -18,6 +18,7 @@ use skep_view::report::Cue;
 use crate::run::checks::{cut_off, due, outcome};
 use crate::run::console::{ask, own_texts};
 use crate::run::end::End;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::nodes::connections::{Access, Connections};
@@ -43,8 +44,8 @@ pub(crate) struct Workflow<'a> {
     pub(crate) has_tried_restart: bool,
     /// The IDs of the tasks whose placed files the run has changed.
     pub(crate) stale_tasks: BTreeSet<String>,
-    /// The exit code. None while it follows from the steps and the findings.
-    pub(crate) code: Option<u8>,
+    /// Why no further plan is executed.
+    pub(crate) halt: Option<Halt>,
     pub(crate) access: Access,
 }
 
@@ -52,8 +53,8 @@ impl<'a> Workflow<'a> {
     /// Connects to all hosts and reads them. With `lock`, takes their run locks.
     pub(crate) async fn open(run: Run<'a>, lock: bool) -> Result<Self, Failure> {
         let fleet = run.observe(lock).await?;
-        let code = fleet.busy.then_some(exit::REFUSED);
-        Ok(Self { fleet, code, ..Self::without_hosts(run) })
+        let halt = fleet.busy.then_some(Halt::Refused);
+        Ok(Self { fleet, halt, ..Self::without_hosts(run) })
     }
 
     /// A run that reads no hosts. It connects to a node when it first needs it.
@@ -67,7 +68,7 @@ impl<'a> Workflow<'a> {
             checked: BTreeMap::new(),
             has_tried_restart: false,
             stale_tasks: BTreeSet::new(),
-            code: None,
+            halt: None,
             access: Access::default(),
         }
     }
@@ -127,7 +128,7 @@ impl<'a> Workflow<'a> {
         }
         (self.run.sink)(Event::Planned { plan: plan.clone() });
         if !plan.refusals.is_empty() {
-            self.code = Some(exit::REFUSED);
+            self.halt = Some(Halt::Refused);
         }
     }
 
@@ -139,16 +140,16 @@ impl<'a> Workflow<'a> {
             Decision::Refused(refused) => {
                 // A missing image has one exit code, whether the plan finds that or the pull.
                 if refused.lacks_image() {
-                    self.code = Some(exit::FAILED);
+                    self.halt = Some(Halt::Failed);
                 }
                 return None;
             }
         };
-        if self.code.is_some() {
+        if self.halt.is_some() {
             return None;
         }
         if !self.may_go_on(question, plan.is_empty()) {
-            self.code = Some(exit::FAILED);
+            self.halt = Some(Halt::Declined);
             return None;
         }
         Some(plan)
@@ -191,7 +192,7 @@ impl<'a> Workflow<'a> {
 
     /// Whether everything was done so far.
     pub(crate) fn is_well(&self) -> bool {
-        self.code.is_none() && !apply::any_failed(&self.accounts) && !self.run.stop.is_asked()
+        self.halt.is_none() && !apply::any_failed(&self.accounts) && !self.run.stop.is_asked()
     }
 
     /// Whether a step of this node has failed.
@@ -199,36 +200,41 @@ impl<'a> Workflow<'a> {
         self.accounts.get(node).is_some_and(|account| account.fault.is_some())
     }
 
-    /// Sends the summary, and returns the exit code.
-    pub(crate) fn finish(&self) -> u8 {
-        self.run.finish(&self.result())
+    /// Sends the summary of a run that has changed nothing. Returns `code`, unless the run is halted.
+    pub(crate) fn finish(&self, code: u8) -> u8 {
+        self.run.finish(&self.result(Some(code)))
     }
 
-    fn result(&self) -> End<'_> {
-        let Self { fleet, accounts, findings, code, .. } = self;
-        End { unreachable: &fleet.unreachable, accounts, findings, code: *code }
+    /// Without a halt or a `code`, the steps and the findings make the exit code.
+    fn result(&self, code: Option<u8>) -> End<'_> {
+        let Self { fleet, accounts, findings, halt, .. } = self;
+        End { unreachable: &fleet.unreachable, accounts, findings, code: halt.map(Halt::code).or(code) }
     }
 
     /// Ends the run, and returns the exit code. It does not matter if other nodes are off.
     pub(crate) async fn end(mut self) -> u8 {
         Box::pin(cut_off::cure(&mut self)).await;
-        self.code = self.code.or(self.is_well().then_some(exit::OK));
-        self.end_for_all().await
+        let code = self.is_well().then_some(exit::OK);
+        self.close(code).await
     }
 
     /// Ends a run that is about all nodes. If some were not reached, the exit code says so.
     pub(crate) async fn end_for_all(mut self) -> u8 {
         Box::pin(cut_off::cure(&mut self)).await;
+        self.close(None).await
+    }
+
+    async fn close(mut self, code: Option<u8>) -> u8 {
         // A reboot is the advice for blocked overlay networks.
         let mut still_due = Vec::new();
-        if self.run.command == Command::NodeReboot && self.code == Some(exit::OK) {
+        if self.run.command == Command::NodeReboot && self.is_well() {
             still_due = Box::pin(due::try_network_again(&mut self)).await;
         }
         Box::pin(due::keep(&mut self)).await;
         let differences = std::mem::take(&mut self.differences);
         let mut differences = Box::pin(outcome::remaining(self.connections(), differences)).await;
         differences.extend(still_due);
-        let code = self.run.finish_with(&self.result(), differences);
+        let code = self.run.finish_with(&self.result(code), differences);
         self.connections().leave().await;
         code
     }

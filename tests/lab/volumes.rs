@@ -8,6 +8,7 @@ mod history;
 mod holders;
 mod house;
 mod mapped;
+mod node_commands;
 mod power_cuts;
 mod real_copy;
 mod standby;
@@ -61,6 +62,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_node_that_is_lost_with_the_only_copy_is_named", holders::only_copy),
         ("a_node_is_added_and_a_holder_replaced_by_their_commands", holders::new_machines),
         ("a_second_node_takes_over_the_backups_of_the_first", holders::second_machine),
+        ("a_node_command_leaves_nothing_for_the_next_plan", node_commands::leave_nothing),
+        ("a_replaced_node_gets_its_service_and_project_though_a_backup_fails", node_commands::replace),
         ("databases_outlast_power_cuts_1_to_5", || power_cuts::run(0..5)),
         ("databases_outlast_power_cuts_6_to_10", || power_cuts::run(5..10)),
         ("databases_outlast_power_cuts_11_to_15", || power_cuts::run(10..15)),

@@ -60,7 +60,7 @@ use tracing::Instrument;
 
 pub use ask::{ask_engine, label_swarm};
 pub use history::{Ending, FindRunError, Record, find, list};
-use hold_back::{engine_comes_back, held_back_by};
+use hold_back::{engine_comes_back, held_back_by, owed_after};
 pub use journal::{Journal, JournalError, LOG, state_dir};
 pub use past_members::{former_names, past_members};
 pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
@@ -179,6 +179,7 @@ async fn execute_steps(
         accounts: Mutex::default(),
         held_back: Mutex::default(),
         unfinished: Mutex::default(),
+        owed: Mutex::default(),
         swarm: swarm::SwarmExecutor::new(sessions, swarm, managers),
     };
     Box::pin(executor.try_paths_before()).await;
@@ -191,7 +192,8 @@ async fn execute_steps(
     for (node, fault) in locked(&executor.unfinished).drain(..) {
         executor.account(&node, |account| _ = account.fault.get_or_insert(fault));
     }
-    let differences = executor.compare_at_end().await;
+    let mut differences = executor.compare_at_end().await;
+    differences.append(&mut locked(&executor.owed));
     Executed { accounts: executor.accounts.into_inner().unwrap_or_else(PoisonError::into_inner), differences }
 }
 
@@ -212,6 +214,8 @@ struct Executor<'a> {
     held_back: Mutex<Vec<(Exclusion, Fault)>>,
     /// The nodes that go on with their steps, but do not become what the plan says. They fail when the plan has ended.
     unfinished: Mutex<Vec<(NodeName, Fault)>>,
+    /// What failed steps have left undone, if they hold up nothing else.
+    owed: Mutex<Vec<Difference>>,
     swarm: swarm::SwarmExecutor<'a>,
 }
 
@@ -295,7 +299,10 @@ impl Executor<'_> {
                     let help = fault.help.as_deref().unwrap_or("fix that, and run the same command again");
                     fault.help = Some(format!("{help}; {drained}"));
                 }
-                self.account(&node, |account| account.fault = Some(fault.clone()));
+                match owed_after(step, self.plan) {
+                    Some(finding) => locked(&self.owed).push(finding.into()),
+                    None => self.account(&node, |account| account.fault = Some(fault.clone())),
+                }
                 (self.sink)(Event::StepFailed { node, phase, step: place, fault });
             }
         }

@@ -12,5 +12,6 @@ mod world;
 
 pub mod checks;
 pub mod cluster;
+pub mod edit;
 pub mod plan;
 pub mod rules;

@@ -28,7 +28,9 @@ use skep_view::report::Cue;
 
 use crate::run::commands::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, decrypt, keys, open};
 use crate::run::commands::swarm_keys;
+use crate::run::driver::{self, Goal, Request, outlook};
 use crate::run::execute;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, known_nodes, load_without_files};
 use crate::run::nodes::connections::Connections;
@@ -36,7 +38,6 @@ use crate::run::nodes::settle;
 use crate::run::options::Common;
 use crate::run::volume::swarm_file;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{exit, up};
 
 /// A backup holds all secrets of the swarm, and a thief can try passphrases without limit.
 const SHORTEST_PASSPHRASE: usize = 8;
@@ -207,7 +208,7 @@ pub(crate) async fn restore(
     let reading = common;
     let common = &common.with_one_plan();
     if let Some(dialogue) = common.open_dialogue() {
-        dialogue.foresee_restore([vec![later::revival(origin)], later::rest(&inventory)].concat());
+        dialogue.foresee_restore([vec![later::revival(origin)], outlook::after_rescue(&inventory)].concat());
     }
     if inventory.backup.is_some()
         && let Some(code) = prepare_hosts(common, path.is_some()).await?
@@ -230,7 +231,7 @@ pub(crate) async fn restore(
         Workflow::begin(common, &inventory, Command::SwarmRestore, std::slice::from_ref(&node)).await?;
     flow.run.words = restore_words(path, identity, &node);
     if let Some(dialogue) = common.open_dialogue() {
-        dialogue.foresee(later::rest(&inventory));
+        dialogue.foresee(outlook::after_rescue(&inventory));
     }
     if restoring::backup_time(&flow.view()) == Some(&backup.manifest.made) {
         flow.run.note("an earlier run has restored this backup, but did not finish");
@@ -280,7 +281,7 @@ async fn prepare_hosts(common: &Common, has_file: bool) -> Result<Option<u8>, Fa
     };
     common.cue(Cue::Continues);
     let choices = Choices { hosts_only: true, ..choices(common, &Default::default()) };
-    let code = Box::pin(up::bring_up(common, &inventory, choices, None)).await?;
+    let code = Box::pin(driver::run(common, Request::of(&inventory, choices), Goal::Apply)).await?;
     Ok(Some(code).filter(|code| ![exit::OK, exit::UNREACHABLE].contains(code)))
 }
 
@@ -347,7 +348,7 @@ pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, 
     let inventory = load_without_files(common)?;
     let common = &common.with_one_plan();
     if let Some(dialogue) = common.open_dialogue() {
-        dialogue.foresee(later::rest(&inventory));
+        dialogue.foresee(outlook::after_rescue(&inventory));
     }
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmRecover, &lost).await?;
     let names: Vec<&str> = lost.iter().map(|name| name.0.as_str()).collect();
@@ -434,7 +435,7 @@ async fn continue_with_all(flow: Workflow<'_>) -> Result<u8, Failure> {
     let common = &Common { wait: common.wait.or(Some(Duration::from_secs(1))), ..common.clone() };
     // The rescue itself must work even if files that the inventory names were lost too.
     let inventory = WholeInventory::load(common).await?;
-    up::bring_up(common, &inventory, choices(common, &Default::default()), None).await
+    driver::run(common, Request::of(&inventory, choices(common, &Default::default())), Goal::Apply).await
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use skep_view::report;
 
 use crate::run::commands::swarm_keys::unlock_managers;
 use crate::run::execute;
-use crate::run::exit;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::nodes::connections::Connections;
@@ -63,7 +63,7 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
         && let Some(manager) = manager::of(&flow.run, &flow.fleet)
         && !spread::after_start(flow.connections(), &manager).await?
     {
-        flow.code = Some(exit::FAILED);
+        flow.halt = Some(Halt::Failed);
     }
     // Tasks that belong on a node that is off cannot start, and the exit code says that a node is off.
     let is_whole = flow.fleet.unreachable.is_empty();
@@ -71,7 +71,7 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
         && !((!is_whole || await_services(flow.connections()).await?)
             && floating::await_holders(&mut flow).await)
     {
-        flow.code = Some(exit::FAILED);
+        flow.halt = Some(Halt::Failed);
     }
     Ok(flow.end_for_all().await)
 }

@@ -1,21 +1,27 @@
 //! `skep node rm`: nodes leave the swarm and the inventory. With `--purge`, everything of skep leaves their hosts.
 
+use std::collections::BTreeSet;
+
 use skep_engine::Engine;
 use skep_event::{Command, Event};
 use skep_inventory::edit::remove_node;
 use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::{ClusterView, Finding, join};
+use skep_plan::edit::Touched;
 use skep_plan::plan::swarm::removal::{self, LabelsAfter};
 use skep_plan::plan::{Plan, backup, desire, firewall, floating, purge};
 
+use crate::run::Run;
+use crate::run::driver::{self, Agenda};
 use crate::run::execute;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, known_nodes, load};
+use crate::run::inputs::{choices, known_nodes, load, other_version};
 use crate::run::inventory_change::{InventoryChange, push_advice};
+use crate::run::nodes::history;
 use crate::run::options::Common;
 use crate::run::stages::serve_setup;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{Run, exit};
 
 /// What stays on a host that leaves the inventory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,17 +43,21 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     let edit = InventoryChange::prepare(common, |path, text| {
         nodes.iter().try_fold(text.to_owned(), |text, name| remove_node(path, &text, &name.0))
     })?;
+    let after = other_version(common, edit.inventory.clone(), &inventory).await?;
+    let limited = Common { limit: nodes.to_vec(), ..common.clone() };
     let mut flow = removal.open(common, &inventory).await?;
+    flow.run.before = common.limit.is_empty().then_some(&inventory);
     let leaving = removal::with_labels(&flow.view(), nodes, LabelsAfter::Forgotten);
-    let is_done = removal.carry_out(&mut flow, leaving, &edit.inventory).await;
-    if is_done {
-        flow.run.remember(&flow.fleet, &edit.inventory, edit.file_state().as_ref()).await;
+    if !removal.carry_out(&mut flow, leaving, &after).await {
+        return Ok(flow.end().await);
+    }
+    flow.run.remember(&flow.fleet, &after, edit.file_state().as_ref()).await;
+    let written = edit.write();
+    if written.is_ok() {
+        Box::pin(let_others_follow(&mut flow, &limited, &after)).await;
     }
     let code = flow.end().await;
-    if !is_done {
-        return Ok(code);
-    }
-    edit.write()?;
+    written?;
     let left = match remains {
         Remains::All => "Docker and its data stay on the host",
         Remains::Foreign => "the data in volumes and shares stay on the host",
@@ -57,6 +67,37 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
         common.printer().note(advice);
     }
     Ok(code)
+}
+
+/// Runs the stages for what the shorter inventory changes on the other nodes, such as files that list all nodes. The limit
+/// of `limited` has the nodes that have left.
+async fn let_others_follow<'a>(flow: &mut Workflow<'a>, limited: &'a Common, after: &'a Inventory) {
+    let Some(before) = flow.run.before else { return };
+    for node in &limited.limit {
+        flow.fleet.hosts.remove(node);
+        if let Some(session) = flow.fleet.sessions.remove(node) {
+            session.finish().await;
+        }
+    }
+    flow.run.common = limited;
+    flow.run.inventory = after;
+    flow.run.choices.limit = Some(BTreeSet::new());
+    flow.run.keys = None;
+    flow.run.file = history::file_state(&limited.inventory);
+    flow.fleet.history.file.clone_from(&flow.run.file);
+    flow.look_again().await;
+    if Touched::by_edit(&flow.view(), before) != Touched::default() {
+        let halt = driver::apply(flow, &mut Agenda::default()).await;
+        if halt.is_some() || !flow.is_well() || !flow.findings.is_empty() {
+            // The nodes have left, so this is no refusal, and `skep up` does the rest.
+            flow.halt = Some(Halt::Failed);
+            flow.run.command = Command::Up;
+            flow.run.words.clear();
+        }
+    }
+    // The summary is about all nodes.
+    flow.run.inventory = before;
+    flow.run.choices.limit = None;
 }
 
 struct Removal<'a> {
@@ -143,7 +184,7 @@ impl Removal<'_> {
     /// Checks that nothing is left. Then it ends the sessions, because a further request would send the agent again.
     async fn finish_purge(&self, flow: &mut Workflow<'_>) {
         if self.nodes.iter().any(|node| flow.fleet.unreachable.contains_key(node)) && !flow.fleet.busy {
-            flow.code = Some(exit::UNREACHABLE);
+            flow.halt = Some(Halt::Unreachable);
         }
         if !flow.is_well() {
             return;
@@ -153,7 +194,7 @@ impl Removal<'_> {
         if !findings.is_empty() {
             (flow.run.sink)(Event::Verified { findings: findings.clone() });
             flow.findings = findings;
-            flow.code = Some(exit::FAILED);
+            flow.halt = Some(Halt::Failed);
         }
         for node in self.nodes {
             if let Some(session) = flow.fleet.sessions.remove(node) {

@@ -17,7 +17,7 @@ use skep_ssh::Question;
 use crate::run::Run;
 use crate::run::console::ask;
 use crate::run::execute;
-use crate::run::exit;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::nodes::connections::Connections;
@@ -78,7 +78,7 @@ pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
     let unread = Vec::from_iter(inventory.managers().map(|node| node.name.clone()).filter(is_unread));
     let is_off = unread.iter().any(|name| !view.hosts.contains_key(name));
     if unlocked.is_empty() && !unread.is_empty() {
-        flow.code = flow.code.or(Some(if is_off { exit::UNREACHABLE } else { exit::FAILED }));
+        flow.halt = flow.halt.or(Some(if is_off { Halt::Unreachable } else { Halt::Failed }));
     }
     let code = flow.end().await;
     let printer = common.printer();

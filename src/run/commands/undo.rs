@@ -9,6 +9,7 @@ use skep_plan::plan::undo::{self, PastRun};
 use skep_view::report::Cue;
 
 use crate::run::execute;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::gate;
 use crate::run::inputs::load;
@@ -38,7 +39,7 @@ pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> 
     let past_run = record.past_run();
     let run = Run::undoing(common, &inventory, &past_run, !plan_only)?;
     let mut flow = Workflow::open(run, !plan_only).await?;
-    if flow.code.is_none()
+    if flow.halt.is_none()
         && let Err(failure) = carry_out(&mut flow, &past_run, plan_only).await
     {
         flow.run.leave(&flow.fleet.sessions).await;
@@ -61,7 +62,9 @@ async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool)
             flow.run.common.cue(Cue::Foresee(restarts));
         }
         flow.run.common.cue(Cue::Present);
-        flow.code.get_or_insert(if flow.fleet.unreachable.is_empty() { exit::OK } else { exit::UNREACHABLE });
+        if !flow.fleet.unreachable.is_empty() {
+            flow.halt.get_or_insert(Halt::Unreachable);
+        }
         return Ok(());
     }
     if let Some(dialogue) = flow.run.common.open_dialogue() {
@@ -73,7 +76,7 @@ async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool)
         if !plan.is_empty() {
             served::note_hosts(flow.connections()).await;
         }
-        Box::pin(placed::restart_stale(flow)).await;
+        Box::pin(placed::restart_stale(flow, flow.halt)).await;
     }
     Ok(())
 }

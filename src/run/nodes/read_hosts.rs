@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use skep_agent::host::Fault;
+use skep_agent::resource::Key;
 use skep_agent::wire::{Claim, LockOwner};
 use skep_event::{Command, Event};
 use skep_exec::fleet::{self, HostSession, Locked, SessionError};
-use skep_inventory::model::{Node, NodeName};
+use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::Host;
 use skep_plan::cluster::open_hosts::needs_keys;
 use skep_plan::plan::desire;
@@ -222,16 +223,26 @@ impl<'a> Run<'a> {
         Ok(seen)
     }
 
+    /// The resources to read on a node. A node command also plans for the inventory before its edit.
+    fn keys_of(&self, name: &NodeName) -> Vec<Key> {
+        if let Some(keys) = &self.keys {
+            return keys.get(name).cloned().unwrap_or_default();
+        }
+        let wanted =
+            |inventory: &Inventory| Some(desire::keys(inventory, inventory.node(name)?, &self.choices));
+        let mut keys = wanted(self.inventory).unwrap_or_default();
+        let mut earlier = self.before.and_then(wanted).unwrap_or_default();
+        earlier.retain(|key| !keys.contains(key));
+        keys.extend(earlier);
+        keys
+    }
+
     async fn survey(
         &self,
         name: &NodeName,
         session: &HostSession,
         lock: Option<Claim>,
     ) -> Result<Host, Unobserved> {
-        let keys = || match &self.keys {
-            Some(keys) => keys.get(name).cloned(),
-            None => self.inventory.node(name).map(|node| desire::keys(self.inventory, node, &self.choices)),
-        };
         // Both requests are sent at once, the lock first. So no other run can change the host after it was read.
         let take = async {
             match lock {
@@ -240,7 +251,7 @@ impl<'a> Run<'a> {
             }
         };
         let survey = || async {
-            let keys = keys().unwrap_or_default();
+            let keys = self.keys_of(name);
             match self.command {
                 Command::Audit => session.inspect(keys, skep_audit::wanted(self.inventory, name)).await,
                 Command::Status => session.survey_usage(keys).await,

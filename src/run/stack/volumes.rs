@@ -16,7 +16,7 @@ use skep_stack::plan::of_stack;
 use skep_stack::trial::{Volume, is_same, volumes};
 
 use crate::run::execute;
-use crate::run::exit;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::nodes::connections::Connections;
@@ -55,7 +55,7 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     plan.problems.extend(held);
     let has_problems = !plan.problems.is_empty();
     if execute::if_agreed(&mut flow, DO_THIS, |_| plan).await && has_problems {
-        flow.code = Some(exit::FAILED);
+        flow.halt = Some(Halt::Failed);
     }
     Ok(flow.end().await)
 }

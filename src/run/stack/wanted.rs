@@ -4,10 +4,12 @@
 use std::collections::BTreeSet;
 
 use skep_docker::{Spec, SwarmSnapshot};
+use skep_event::Command;
 use skep_event::part::{Intention, Part};
 use skep_exec::apply::ledger;
 use skep_exec::apply::stack::{Manager, Resolve};
 use skep_inventory::Inventory;
+use skep_inventory::model::NodeName;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{Choices, Host};
 use skep_stack::convert::Stack;
@@ -16,20 +18,20 @@ use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
 use skep_stack::plan::{Options, StackPlan};
 use skep_stack::slow_stop::risky_grace;
-use skep_view::report::Cue;
 
+use crate::run::driver::Planned;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::options::Common;
-use crate::run::outlook::{self, Stage};
 use crate::run::stack::compose::deploy::Planner;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::options::Sources;
 use crate::run::stack::{START_LIMIT, project, served};
-use crate::run::workflow::Workflow;
+use crate::run::workflow::{DO_THIS, Workflow};
 
 /// The stacks of an inventory with what their files say.
+#[derive(Default)]
 pub(crate) struct Stacks(Vec<(Project, Stack)>);
 
 /// Reads the files of all stacks, and prints what is wrong with them. With `--limit`, there are no stacks, because they
@@ -43,73 +45,83 @@ pub(crate) fn read(common: &Common, inventory: &Inventory) -> Result<Stacks, Fai
 }
 
 impl Stacks {
-    /// Shows what would change in the stacks. Returns whether anything would change in a swarm that exists.
-    pub(crate) async fn plan(&self, connections: Connections<'_>) -> Result<bool, Failure> {
-        let Some(manager) = self.manager(connections) else {
-            for part in self.foresee(connections, 0).await {
-                connections.run.common.cue(Cue::Foresee(part));
+    /// The Compose projects of these nodes, and what is wrong with those that cannot be read.
+    pub(in crate::run) fn projects_on(
+        common: &Common,
+        inventory: &Inventory,
+        nodes: &[NodeName],
+    ) -> (Self, Vec<Failure>) {
+        let mut stacks = Vec::new();
+        let mut failures = Vec::new();
+        for stack in
+            inventory.stacks.iter().filter(|it| it.compose_on.as_ref().is_some_and(|on| nodes.contains(on)))
+        {
+            match project::read(common, Some(inventory), Some(&stack.name), &Sources::default()) {
+                Ok(read) => stacks.push(read),
+                Err(failure) => failures.push(failure),
             }
-            return Ok(false);
-        };
-        let mut pending = false;
-        for read in &self.0 {
-            if lacks_engine(connections, read) {
-                connections.run.common.cue(Cue::Foresee(intended(connections, read)));
-                continue;
-            }
-            let prepared = prepare(connections, &manager, read).await?;
-            pending |= !prepared.shown.is_empty();
-            connections.run.show_stack(&prepared.shown);
         }
-        Ok(pending)
+        (Self(stacks), failures)
     }
 
-    /// The plans of the stacks from this index on, as far as they are known before the earlier parts are done.
-    pub(in crate::run) async fn foresee(&self, connections: Connections<'_>, first: usize) -> Vec<Part> {
+    pub(in crate::run) async fn plan(&self, connections: Connections<'_>) -> Vec<Planned> {
+        self.plan_from(connections, 0).await
+    }
+
+    /// The plans of the stacks from this index on.
+    async fn plan_from(&self, connections: Connections<'_>, first: usize) -> Vec<Planned> {
         let manager = self.manager(connections);
-        let mut parts = Vec::new();
+        let mut planned = Vec::new();
         for read in &self.0[first..] {
-            let prepared = match &manager {
-                Some(manager) => {
-                    Box::pin(prepare(connections, manager, read)).await.ok().map(|prepared| prepared.shown)
-                }
-                None => Box::pin(without_swarm(connections, read)).await,
-            };
-            parts.push(prepared.map_or_else(|| intended(connections, read), Part::from));
+            planned.push(Box::pin(plan_one(connections, manager.as_ref(), read)).await);
         }
-        parts
+        planned
     }
 
-    /// Deploys all stacks, one after another, except those that need one that has failed. Returns
-    /// whether all run.
-    pub(crate) async fn deploy(&self, flow: &Workflow<'_>) -> bool {
+    /// Deploys all stacks, one after another, except those that need one that has failed. Returns whether all run. `later`
+    /// plans what follows them, for the question.
+    pub(in crate::run) async fn deploy(
+        &self,
+        flow: &Workflow<'_>,
+        later: &impl AsyncFn() -> Vec<Part>,
+    ) -> bool {
         let Some(manager) = self.manager(flow.connections()) else { return true };
-        let untracked: Option<Vec<_>> =
-            self.0.iter().map(|read| served::untracked(&flow.run, read)).collect();
-        if let Some(untracked) = untracked.map(|all| BTreeSet::from_iter(all.into_iter().flatten())) {
-            let note = |ledger: &mut Ledger| {
-                ledger.untracked.clone_from(&untracked);
-                ledger.undone = false;
-            };
-            // If the swarm does not take this, it takes no stack either.
-            let _ = ledger::change(manager.api(), note).await;
+        if flow.run.choices.limit.is_none() {
+            self.note_untracked(flow, &manager).await;
         }
         let mut failed = Vec::new();
-        for (index, named) in flow.run.inventory.stacks.iter().enumerate() {
-            let went_well = match named.needs.iter().find(|needed| failed.contains(needed)) {
-                _ if flow.run.stop.is_asked() || flow.run.common.is_declined() => return false,
+        for (index, (project, _)) in self.0.iter().enumerate() {
+            if flow.run.stop.is_asked() || flow.run.common.is_declined() {
+                return false;
+            }
+            let name = &project.name;
+            let mut needs = flow.run.inventory.stack(name).into_iter().flat_map(|named| &named.needs);
+            let went_well = match needs.find(|needed| failed.contains(needed)) {
                 Some(needed) => Err(Failure::failed(format!(
-                    "{} is not deployed, because {needed} failed or was declined",
-                    named.name
+                    "{name} is not deployed, because {needed} failed or was declined"
                 ))),
-                None => self.deploy_one(flow, &manager, index).await,
+                None => self.deploy_one(flow, &manager, index, later).await,
             };
             if !went_well.inspect_err(|failure| failure.print(&flow.run.common.printer())).unwrap_or_default()
             {
-                failed.push(&named.name);
+                failed.push(name);
             }
         }
         failed.is_empty()
+    }
+
+    async fn note_untracked(&self, flow: &Workflow<'_>, manager: &Manager) {
+        let untracked: Option<Vec<_>> =
+            self.0.iter().map(|read| served::untracked(&flow.run, read)).collect();
+        let Some(untracked) = untracked.map(|all| BTreeSet::from_iter(all.into_iter().flatten())) else {
+            return;
+        };
+        let note = |ledger: &mut Ledger| {
+            ledger.untracked.clone_from(&untracked);
+            ledger.undone = false;
+        };
+        // If the swarm does not take this, it takes no stack either.
+        let _ = ledger::change(manager.api(), note).await;
     }
 
     async fn deploy_one(
@@ -117,10 +129,27 @@ impl Stacks {
         flow: &Workflow<'_>,
         manager: &Manager,
         index: usize,
+        later: &impl AsyncFn() -> Vec<Part>,
     ) -> Result<bool, Failure> {
         let prepared = prepare(flow.connections(), manager, &self.0[index]).await?;
-        if !prepared.shown.is_empty() && prepared.shown.problems.is_empty() {
-            outlook::foresee(flow.connections(), self, Stage::Stack(index)).await;
+        let shown = &prepared.shown;
+        let takes_time = !shown.is_empty() || !shown.unsettled.is_empty();
+        if let Some(dialogue) = flow.run.common.open_dialogue()
+            && takes_time
+            && shown.problems.is_empty()
+        {
+            let rest = self.plan_from(flow.connections(), index + 1).await;
+            let mut parts = Vec::from_iter(rest.into_iter().filter_map(Planned::into_later_part));
+            parts.extend(Box::pin(later()).await);
+            if !shown.is_empty() {
+                dialogue.foresee(parts);
+            } else if parts.iter().any(Part::has_steps) {
+                // The user should not wait for a crashing service before the question.
+                dialogue.foresee(parts);
+                if !flow.confirm(DO_THIS) {
+                    return Ok(false);
+                }
+            }
         }
         carry_out(flow, manager, &prepared, DeployMode { sends_logins: true, limit: START_LIMIT }).await
     }
@@ -170,6 +199,25 @@ impl Stacks {
 pub(crate) fn has_slow_writer(stacks: &[(Project, Stack)]) -> bool {
     let mut services = stacks.iter().flat_map(|(_, stack)| &stack.services);
     services.any(|service| risky_grace(service.spec()).is_some())
+}
+
+async fn plan_one(
+    connections: Connections<'_>,
+    manager: Option<&Manager>,
+    read: &(Project, Stack),
+) -> Planned {
+    let Some(manager) = manager else {
+        let plan = Box::pin(without_swarm(connections, read)).await;
+        return Planned::Foreseen(plan.map_or_else(|| intended(connections, read), Part::from));
+    };
+    // A machine that replaces another one has no data yet, which its plan would report as an error.
+    if lacks_engine(connections, read) || connections.run.command == Command::NodeReplace {
+        return Planned::Foreseen(intended(connections, read));
+    }
+    match Box::pin(prepare(connections, manager, read)).await {
+        Ok(prepared) => Planned::Stack(prepared.shown.into()),
+        Err(failure) => Planned::Unread(failure, intended(connections, read)),
+    }
 }
 
 async fn prepare<'a>(

@@ -1,4 +1,4 @@
-//! The first part of `skep up`: first logins to freshly flashed hosts. skep can plan the rest only after them.
+//! The first stage: first logins to freshly flashed hosts. skep can plan the rest only after them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,48 +8,46 @@ use std::time::Instant;
 use skep_event::Event;
 use skep_exec::apply::{Account, Accounts, millis};
 use skep_exec::fleet;
-use skep_inventory::model::NodeName;
 use skep_plan::plan::{self, Action, PhaseName, Plan, Step};
 use skep_view::report::Cue;
 
+use crate::run::driver::{Agenda, Outcome};
+use crate::run::exit::Halt;
 use crate::run::gate;
 use crate::run::inventory_change;
 use crate::run::workflow::Workflow;
-use crate::run::{Fleet, Run, exit};
+use crate::run::{Fleet, Run};
 
 /// Shows which hosts need a first login, asks for confirmation, and does the first logins. If one fails, skep reports
-/// the host and leaves it out of the rest of the run. The user has already `agreed` to those of some
-/// nodes. Returns whether the run continues.
-pub(crate) async fn take_in(flow: &mut Workflow<'_>, agreed: &[NodeName]) -> bool {
+/// the host and leaves it out of the rest of the run.
+pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     let decision = gate::for_hosts(flow.connections(), plan::first_logins(&flow.view())).await;
     if decision.plan().is_empty() {
-        return true;
+        return Outcome::Done;
     }
-    let is_agreed = decision.plan().steps().all(|(_, step)| agreed.contains(&step.node));
     flow.show(decision.plan());
     flow.run.common.cue(Cue::Present);
-    let is_declined = || flow.run.stop.is_asked() || !(is_agreed || flow.ask("Do the first logins?"));
-    if flow.code.is_some() || is_declined() {
-        flow.code.get_or_insert(exit::FAILED);
-        return false;
+    let Some(plan) = decision.allowed() else { return Outcome::Halted(Halt::Refused) };
+    let is_agreed = plan.steps().all(|(_, step)| agenda.agreed_logins.contains(&step.node));
+    if flow.run.stop.is_asked() || !(is_agreed || flow.ask("Do the first logins?")) {
+        return Outcome::Halted(Halt::Declined);
     }
-    if let Some(plan) = decision.allowed()
-        && inventory_change::write_edit(flow)
-    {
-        match carry_out(&flow.run, &plan, &mut flow.fleet).await {
-            Ok(accounts) if accounts.is_empty() => {}
-            Ok(accounts) => {
-                flow.accounts = accounts;
-                // First logins take minutes. The other hosts may have changed in that time.
-                flow.look_again().await;
-            }
-            Err(error) => {
-                (flow.run.sink)(Event::Retrying { node: "agents".into(), cause: error.to_string() });
-                flow.code = Some(exit::USAGE);
-            }
+    if !inventory_change::write_edit(&mut flow.run) {
+        return Outcome::FAILED;
+    }
+    match carry_out(&flow.run, &plan, &mut flow.fleet).await {
+        Ok(accounts) if accounts.is_empty() => {}
+        Ok(accounts) => {
+            flow.accounts = accounts;
+            // First logins take minutes. The other hosts may have changed in that time.
+            flow.look_again().await;
+        }
+        Err(error) => {
+            (flow.run.sink)(Event::Retrying { node: "agents".into(), cause: error.to_string() });
+            return Outcome::Halted(Halt::Usage);
         }
     }
-    flow.code.is_none()
+    Outcome::Done
 }
 
 async fn carry_out(run: &Run<'_>, plan: &Plan, fleet: &mut Fleet) -> io::Result<Accounts> {

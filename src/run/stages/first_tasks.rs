@@ -4,12 +4,24 @@ use skep_exec::apply::stack::{START_LIMIT, Waiting};
 use skep_stack::login::Logins;
 use skep_stack::recovery::starting_on;
 
+use crate::run::driver::Outcome;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
+use crate::run::volume::standby;
+use crate::run::workflow::Workflow;
+
+/// Afterwards, the nodes that stand by for services get their images.
+pub(super) async fn apply(flow: &Workflow<'_>) -> Outcome {
+    if !await_all(flow.connections()).await {
+        return Outcome::FAILED;
+    }
+    standby::prepare_after(flow).await;
+    Outcome::Done
+}
 
 /// Returns whether they run. Sends no request if no node has joined.
-pub(crate) async fn await_all(connections: Connections<'_>) -> bool {
+async fn await_all(connections: Connections<'_>) -> bool {
     let Connections { run, fleet, .. } = connections;
     if fleet.joined.is_empty() {
         return true;

@@ -12,6 +12,7 @@ use skep_plan::cluster::{Finding, floating};
 use skep_plan::plan::floating::{arguments, link, place};
 use skep_plan::plan::{PhaseName, Plan, serve};
 
+use crate::run::driver::Outcome;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::nodes::settle;
@@ -115,6 +116,10 @@ async fn answers(floating: &Floating, candidates: &[(&HostSession, Ipv4Addr)]) -
         session.ask_agent(&format!("{} {}", ask::ANSWERS, arguments(floating, *own)), "").await.is_some()
     };
     join_all(candidates.iter().map(answers)).await.contains(&true)
+}
+
+pub(super) async fn apply(flow: &mut Workflow<'_>) -> Outcome {
+    Outcome::of(await_holders(flow).await)
 }
 
 /// Waits until each address has one holder. Returns whether it has. If that is so already, no host is read again.

@@ -24,7 +24,7 @@ use crate::run::workflow::Workflow;
 /// Makes the offer. If the user accepts, the run continues with the changed inventory, which `changed` keeps. Returns the
 /// nodes that have got `first_login`. The plan warns of all others.
 pub(crate) async fn offer<'a>(flow: &mut Workflow<'a>, changed: &'a OnceLock<Inventory>) -> Vec<NodeName> {
-    if flow.code.is_some() || !ask::may_offer(flow.run.common) {
+    if flow.halt.is_some() || !ask::may_offer(flow.run.common) {
         return Vec::new();
     }
     let (nodes, inventory) = match ask_and_write(flow.connections()).await {

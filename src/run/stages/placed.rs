@@ -13,10 +13,13 @@ use skep_exec::apply::stack::change::StackExecutor;
 use skep_gate::{Decision, Origin, StackChange};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::edit;
 use skep_plan::plan::{Action, Plan};
 use skep_stack::placed::{OnNodes, restarted, stale_tasks};
 
 use crate::run::checks::joined;
+use crate::run::driver::{Agenda, Outcome};
+use crate::run::exit::Halt;
 use crate::run::nodes::manager;
 use crate::run::options::Caller;
 use crate::run::stack::START_LIMIT;
@@ -63,8 +66,13 @@ fn changes<'p>(flow: &Workflow<'_>, plan: &'p Plan) -> Vec<(&'p NodeName, &'p tr
     changes
 }
 
+pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
+    restart_stale(flow, agenda.outcomes.halt()).await;
+    Outcome::Done
+}
+
 /// Restarts the services that still have such a task. If that is not done, the run names them, because the next one may not know.
-pub(crate) async fn restart_stale(flow: &mut Workflow<'_>) {
+pub(crate) async fn restart_stale(flow: &mut Workflow<'_>, halt: Option<Halt>) {
     let stale = std::mem::take(&mut flow.stale_tasks);
     if stale.is_empty() {
         return;
@@ -75,7 +83,7 @@ pub(crate) async fn restart_stale(flow: &mut Workflow<'_>) {
         return;
     }
     // After a deployment that has failed or was declined, the new files may not fit the old service.
-    if flow.code.is_none() {
+    if halt.is_none() {
         let connections = flow.connections();
         let decision = plan_restarts(flow, &manager, &swarm, &services).await;
         let replace = async |executor: &StackExecutor<'_>| executor.replace(None).await;
@@ -125,8 +133,9 @@ async fn plan_restarts(
 }
 
 fn on_nodes<'f>(flow: &'f Workflow<'_>) -> OnNodes<'f> {
-    let has_reached_all =
-        flow.run.choices.limit.is_none() && flow.fleet.unreachable.is_empty() && flow.is_well();
+    let is_whole_edit = flow.run.before.is_some() && !edit::leaves_files(&flow.view());
+    let is_for_all = flow.run.choices.limit.is_none() || is_whole_edit;
+    let has_reached_all = is_for_all && flow.fleet.unreachable.is_empty() && flow.is_well();
     if has_reached_all && flow.run.command != Command::Undo {
         return OnNodes::Current(&flow.run.inventory.files);
     }

@@ -6,9 +6,10 @@ use futures_util::future::join_all;
 use serde_json::Value;
 use skep_base::fetch::engine_help;
 use skep_base::words::list;
+use skep_event::part::{Intention, Part};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
-use skep_inventory::model::{NodeName, PluginKind};
+use skep_inventory::model::{Inventory, NodeName, PluginKind};
 use skep_plan::cluster::{Finding, Host};
 use skep_plan::plan::Plan;
 use skep_plan::plan::volumes::{self, OWN_PLUGINS, VolumeAction};
@@ -16,19 +17,55 @@ use skep_stack::kept_plugins::{self, InstalledPlugins, missing};
 use skep_stack::login::Logins;
 use skep_stack::program;
 
+use super::Stage;
 use crate::run::Run;
+use crate::run::driver::{Agenda, Outcome, Planned, outlook};
 use crate::run::execute;
+use crate::run::gate;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
-use crate::run::outlook::{self, Stage};
-use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
 
 /// The most that the look at a node's programs may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
+pub(super) async fn plan(connections: Connections<'_>) -> Vec<Planned> {
+    let mut planned = Vec::new();
+    if let Some(plan) = differences(connections).await {
+        let plan = gate::for_hosts(connections, plan).await.plan().clone();
+        planned.push(if plan.problems.is_empty() { Planned::steps(plan) } else { Planned::pending(plan) });
+    }
+    planned.extend(without_engine(connections).map(Planned::Foreseen));
+    planned
+}
+
+pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
+    let Some(plan) = differences(flow.connections()).await else { return Outcome::Done };
+    if !plan.is_empty() {
+        outlook::foresee(flow.connections(), agenda, Stage::Plugins).await;
+    }
+    Outcome::of(execute::whole(flow, plan).await)
+}
+
+pub(super) fn intention(inventory: &Inventory) -> Option<Intention> {
+    let names = Vec::from_iter(inventory.plugins.iter().map(|plugin| &plugin.name));
+    (!names.is_empty()).then(|| Intention::new("plugins", Vec::new(), format!("install {}", list(&names))))
+}
+
+/// Only an engine can say which plugins it has, and which rights they want.
+fn without_engine(Connections { run, fleet, .. }: Connections<'_>) -> Option<Part> {
+    let bare =
+        fleet.hosts.iter().filter(|(node, host)| run.choices.includes(node) && host.engine().is_none());
+    let nodes = Vec::from_iter(bare.map(|(node, _)| node.clone()));
+    if nodes.is_empty() {
+        return None;
+    }
+    let steps = nodes.len() * run.inventory.plugins.len();
+    Some(Part::Intended(Intention { steps, nodes, ..intention(run.inventory)? }))
+}
+
 /// Compares the plugins of the inventory with those of the nodes, and plans what differs. None if nothing does.
-pub(crate) async fn plan(connections: Connections<'_>) -> Option<Plan> {
+async fn differences(connections: Connections<'_>) -> Option<Plan> {
     let Connections { run, fleet, .. } = connections;
     let taken_out = taken_out(connections);
     if run.inventory.plugins.is_empty() && taken_out.is_empty() {
@@ -95,15 +132,6 @@ fn stays(node: &NodeName, plugin: &str, users: &[String]) -> Finding {
         message,
         "list it again under `plugins`; `skep up` removes it once no service or volume needs it",
     )
-}
-
-/// Installs what is missing. Returns whether all nodes have their plugins.
-pub(crate) async fn set_up(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
-    let Some(plan) = plan(flow.connections()).await else { return true };
-    if !plan.is_empty() {
-        outlook::foresee(flow.connections(), stacks, Stage::Plugins).await;
-    }
-    execute::whole(flow, plan).await
 }
 
 async fn look(

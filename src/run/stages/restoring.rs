@@ -13,13 +13,14 @@ use skep_plan::plan::swarm::{outsiders, rescue};
 use skep_view::report::{Level, finding};
 use skep_volumes::{Repositories, old_labels};
 
+use super::services;
+use crate::run::driver::{Agenda, Outcome};
 use crate::run::execute;
-use crate::run::exit;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::settle;
 use crate::run::options::Caller;
-use crate::run::stack::Stacks;
 use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::Workflow;
 
@@ -66,17 +67,22 @@ pub(crate) async fn correct_labels(flow: &mut Workflow<'_>) -> bool {
     is_done
 }
 
-/// Lets the members run tasks, and waits for the stacks. Returns whether they run.
-pub(crate) async fn release(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
+/// Lets the members run tasks, and waits for the stacks.
+pub(super) async fn release(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
+    if !is_due(flow.connections()) {
+        return Outcome::Done;
+    }
     flow.look_again().await;
     let plan = rescue::end_restore(&flow.view());
     if flow.run.stop.is_asked() || !execute::unasked(flow, plan).await {
-        return false;
+        return Outcome::FAILED;
     }
     flow.look_again().await;
-    let is_deployed = stacks.deploy(flow).await;
+    if services::deploy(flow, agenda).await != Outcome::Done {
+        return Outcome::FAILED;
+    }
     let dead = outsiders::after_restore(&flow.view());
-    is_deployed && (dead.is_empty() || execute::whole(flow, dead).await)
+    Outcome::of(dead.is_empty() || execute::whole(flow, dead).await)
 }
 
 /// Says so if the run ends with paused members.
@@ -90,7 +96,7 @@ pub(crate) fn report_unfinished(flow: &mut Workflow<'_>) {
     let help = "fix what is reported above, and run `skep up`. To start a stack as it is in the backup, take it out of \
                 the inventory first";
     flow.run.note(&finding(Level::Error, &Finding::new(&[], unfinished.message, help), style));
-    flow.code.get_or_insert(exit::FAILED);
+    flow.halt.get_or_insert(Halt::Failed);
 }
 
 /// The swarm as it will be after its restore. None unless a restore has paused all its members.

@@ -8,21 +8,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{join, join_all};
 use skep_agent::host::Fault;
 use skep_event::Command;
+use skep_event::part::Intention;
 use skep_exec::apply::Accounts;
 use skep_exec::apply::serve::{FileSources, Glibc, Programs, installed};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::checks::due::Check;
 use skep_plan::cluster::{Finding, membership};
+use skep_plan::edit::serve_settings;
 use skep_plan::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, needs_agents};
-use skep_plan::plan::{Action, Plan, Step};
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_stack::jobs;
 
 pub(crate) use instructions::{Instructions, SecretIs, page_address};
 
+use crate::run::driver::{Outcome, Planned};
 use crate::run::execute;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::options::Caller;
+use crate::run::stack::served;
 use crate::run::workflow::Workflow;
 
 /// What the hosts have, and the plan that follows from it.
@@ -32,9 +36,15 @@ struct Setup {
     plan: Plan,
 }
 
-/// Plans what is missing, or has to go. None if nothing is. `skep serve` never changes itself.
-pub(crate) async fn plan(connections: Connections<'_>) -> Option<Plan> {
-    Some(Setup::for_up(connections).await.plan).filter(|plan| *plan != Plan::default())
+/// Plans what is missing, or has to go. `skep serve` never changes itself.
+pub(super) async fn plan(connections: Connections<'_>) -> Vec<Planned> {
+    let plan = Setup::for_up(connections).await.plan;
+    if plan == Plan::default() { Vec::new() } else { vec![Planned::pending(plan)] }
+}
+
+pub(super) fn intention(inventory: &Inventory) -> Option<Intention> {
+    let nodes = inventory.serve.as_ref()?.policy.on.clone();
+    Some(Intention { phases: vec![PhaseName::Serve], ..Intention::new("serve", nodes, "run `skep serve`") })
 }
 
 /// The serving nodes for which this computer has no skep. `skep up` installs `skep serve` last, but the user should
@@ -58,8 +68,11 @@ async fn libraries(connections: Connections<'_>, inventory: &Inventory) -> Vec<(
     join_all(sessions.map(async |(node, session)| (node.clone(), Glibc::of(session).await))).await
 }
 
-/// Installs what is missing. Returns whether all is as the inventory wants it.
-pub(crate) async fn set_up(flow: &mut Workflow<'_>) -> bool {
+pub(super) async fn apply(flow: &mut Workflow<'_>) -> Outcome {
+    // If no host has changed, the deployment of the stacks notes this without a request of its own.
+    if flow.run.choices.limit.is_none() && !flow.accounts.is_empty() {
+        served::note_hosts(flow.connections()).await;
+    }
     let setup = Setup::for_up(flow.connections()).await;
     let before = flow.accounts.clone();
     let went_well = setup.plan == Plan::default() || execute::whole(flow, setup.plan.clone()).await;
@@ -69,7 +82,7 @@ pub(crate) async fn set_up(flow: &mut Workflow<'_>) -> bool {
     }
     // Also after a failure or Ctrl-C, because the next run no longer takes an installation for new.
     setup.advise(flow, &installs_done(&setup.plan, &before, &flow.accounts)).await;
-    went_well
+    Outcome::of(went_well)
 }
 
 /// The nodes on which the installation was done, each with the files that have changed. A node does its steps in order.
@@ -109,7 +122,7 @@ pub(crate) async fn removal(connections: Connections<'_>, after: &Inventory, nod
 #[derive(Clone, Copy, PartialEq)]
 enum Others {
     Stay,
-    /// They get the new list of nodes, and nothing else.
+    /// They get the new list of nodes and what follows from it, and nothing else.
     LearnNodes,
 }
 
@@ -189,7 +202,8 @@ impl Setup {
             run.note(&instructions::refused_key(&has.public_key));
         }
         let is_about_page = |name: &String| name == "settings.json" || name.starts_with("page-");
-        let changed = installs.iter().find(|(_, files)| is_new || files.iter().any(is_about_page));
+        let mut chosen = installs.iter().filter(|(node, _)| run.choices.includes(node));
+        let changed = chosen.find(|(_, files)| is_new || files.iter().any(is_about_page));
         let with_new_page = match flow.checked.get(&Check::Page).map(Vec::as_slice) {
             Some([_, ..]) => None,
             Some([]) if Check::Page.is_due(&flow.view()) => policy.on.first(),
@@ -225,7 +239,12 @@ async fn add_wanted(
             sources.files(node, machine, &membership::ours(&connections.view()).unwrap_or_default()).await?,
         );
     }
-    if is_chosen || (others == Others::LearnNodes && knows_nodes) {
+    let edited = connections
+        .run
+        .before
+        .and_then(|before| serve_settings(&input.installed[node], before, input.inventory));
+    if is_chosen || edited.is_some() || (others == Others::LearnNodes && knows_nodes) {
+        files.extend(edited);
         input.files.insert(node.clone(), files);
     }
     Ok(())

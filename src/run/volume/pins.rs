@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use skep_agent::backup::Presence;
 use skep_base::words::list;
-use skep_docker::{Service, Spec};
+use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Host;
 use skep_plan::cluster::volume_backups::after_restore;
@@ -56,33 +56,56 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
     plan.is_empty() || execute::unasked(flow, plan).await
 }
 
-/// Names the stacks that run and are not in the inventory. With backups, returns the plan that pins their services, if
-/// there is something to do or to ask.
-pub(crate) async fn plan_for_others(connections: Connections<'_>) -> Option<Plan> {
-    let inventory = connections.run.inventory;
-    let common = connections.run.common;
-    if common.caller != Caller::User
-        || !common.limit.is_empty()
-        || (inventory.stacks.is_empty() && inventory.backup.is_none())
-    {
+/// What `skep up` does about the stacks that run and are not in the inventory.
+#[derive(Default)]
+pub(in crate::run) struct OtherStacks {
+    /// The line that names them.
+    pub(in crate::run) note: Option<String>,
+    /// With backups, their services get pins. None if there is nothing to do or to ask.
+    pub(in crate::run) pins: Option<Plan>,
+}
+
+impl OtherStacks {
+    pub(in crate::run) async fn read(connections: Connections<'_>) -> Self {
+        let Connections { run, fleet, .. } = connections;
+        let inventory = run.inventory;
+        let is_whole_run = run.common.caller == Caller::User && run.common.limit.is_empty();
+        if !is_whole_run || (inventory.stacks.is_empty() && inventory.backup.is_none()) {
+            return Self::default();
+        }
+        let Some(manager) = manager::of(run, fleet) else { return Self::default() };
+        let swarm = match manager.task_snapshot().await {
+            Ok(swarm) => swarm,
+            Err(error) => {
+                let note = format!("skep cannot check the stacks that are not in the inventory: {error}");
+                return Self { note: Some(note), pins: None };
+            }
+        };
+        let mut others = Vec::from_iter(renames::outside(&swarm, inventory).into_iter().map(String::from));
+        others.retain(|name| inventory.stacks.iter().all(|stack| stack.was.as_ref() != Some(name)));
+        Self { note: still_running(connections, &others), pins: pins_of(connections, &swarm, &others).await }
+    }
+}
+
+fn still_running(connections: Connections<'_>, others: &[String]) -> Option<String> {
+    if connections.run.inventory.stacks.is_empty() {
         return None;
     }
-    let swarm = manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok()?;
-    let mut others = renames::outside(&swarm, inventory);
-    others.retain(|name| inventory.stacks.iter().all(|stack| stack.was.as_deref() != Some(name)));
     let unnamed =
         Vec::from_iter(others.iter().filter(|stack| !taken_out::names_stack(&connections.view(), stack)));
-    if let Some(first) = unnamed.first()
-        && !inventory.stacks.is_empty()
-    {
-        let names = list(&unnamed);
-        connections.run.note(&format!(
-            "not in the inventory, but still running: {names}; `skep stack import {first}` adds a stack, and `skep stack rm {first}` removes it"
-        ));
-    }
-    let is_other = |spec: &&Spec| spec.labels().stack().is_some_and(|stack| others.contains(stack));
+    let first = unnamed.first()?;
+    let names = list(&unnamed);
+    Some(format!(
+        "not in the inventory, but still running: {names}; `skep stack import {first}` adds a stack, and `skep stack rm {first}` removes it"
+    ))
+}
+
+async fn pins_of(connections: Connections<'_>, swarm: &SwarmSnapshot, others: &[String]) -> Option<Plan> {
+    let inventory = connections.run.inventory;
+    let is_other =
+        |spec: &&Spec| spec.labels().stack().is_some_and(|stack| others.iter().any(|own| own == stack));
     let specs: Vec<_> = swarm.specs().filter(is_other).cloned().collect();
-    let mut volumes = new_pins::wanted(&specs, &swarm, inventory);
+    let mut volumes = new_pins::wanted(&specs, swarm, inventory);
     let is_pinned =
         |volume: &String| specs.iter().any(|spec| uses(spec, volume) && pins::of(spec).contains(volume));
     volumes.retain(|volume| inventory.backup.is_some() && !is_pinned(volume));
@@ -90,12 +113,12 @@ pub(crate) async fn plan_for_others(connections: Connections<'_>) -> Option<Plan
         return None;
     }
     let via = connections.view().manager()?;
-    let catalog = catalog::for_deployment(connections, &swarm, &Vec::from_iter(volumes.clone()), &[]).await;
+    let catalog = catalog::for_deployment(connections, swarm, &Vec::from_iter(volumes.clone()), &[]).await;
     Some(new_pins::of_running(&volumes, &catalog, &via)).filter(|plan| *plan != Plan::default())
 }
 
 /// A node that has joined may lack the data that its services need.
-async fn name_waiting(connections: Connections<'_>) {
+pub(in crate::run) async fn name_waiting(connections: Connections<'_>) {
     let is_followed = |service: &Service| !pins::of(service.spec()).is_empty();
     if !connections.fleet.joined.is_empty()
         && let Some(manager) = manager::of(connections.run, connections.fleet)
@@ -104,14 +127,5 @@ async fn name_waiting(connections: Connections<'_>) {
         for finding in listing::missed(&catalog::read(connections, History::OfNodesThatAnswer).await) {
             connections.run.note(&format!("{}; {}", finding.message, finding.help()));
         }
-    }
-}
-
-/// Shows the plan for the other stacks, asks and executes it. Returns whether that is done.
-pub(in crate::run) async fn pin_others(flow: &mut Workflow<'_>) -> bool {
-    name_waiting(flow.connections()).await;
-    match plan_for_others(flow.connections()).await {
-        Some(plan) => execute::whole(flow, plan).await,
-        None => true,
     }
 }

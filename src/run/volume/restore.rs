@@ -15,7 +15,7 @@ use super::catalog::{self, Sizes, Wanted};
 use super::{arrivals, make, standby, warn_of_failed_backups, with_backups};
 use crate::run::Run;
 use crate::run::execute;
-use crate::run::exit;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
@@ -131,7 +131,7 @@ pub(super) async fn carry_out(flow: &mut Workflow<'_>, wanted: &Restore, plan: P
     flow.findings = left.flatten().collect();
     standby::prepare_after(flow).await;
     if (has_problems || !flow.findings.is_empty()) && flow.is_well() {
-        flow.code = Some(exit::FAILED);
+        flow.halt = Some(Halt::Failed);
     }
 }
 

@@ -12,6 +12,8 @@ use skep_volumes::snapshots::{Listed, Moment};
 use super::backups::Backups;
 use super::catalog::{self, Sizes, Wanted};
 use super::{standby, with_backups};
+use crate::run::execute;
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::image::ensure::ensure;
 use crate::run::nodes::connections::Connections;
@@ -19,7 +21,6 @@ use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::options::Services;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{execute, exit};
 
 pub(crate) async fn run(common: &Common, Services { stack, services, .. }: &Services) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
@@ -40,7 +41,7 @@ pub(crate) async fn run(common: &Common, Services { stack, services, .. }: &Serv
             && let Err(failure) = Box::pin(ensure(flow.connections(), &manager, needs)).await
         {
             flow.run.print_failure(&failure);
-            flow.code = Some(exit::FAILED);
+            flow.halt = Some(Halt::Failed);
         } else {
             execute::steps(&mut flow, &agreed).await;
             standby::prepare_after(&flow).await;

@@ -7,9 +7,10 @@ use skep_stack::ledger::Ledger;
 
 use super::Findings;
 use super::read::CommitFiles;
+use crate::run::driver::{self, Goal, Request};
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
-use crate::run::{exit, stack, up};
+use crate::run::{exit, stack};
 use crate::serve::reconcile::Reconciler;
 
 /// Changes the hosts if that is allowed. Returns the parts of the inventory that they still lack.
@@ -51,7 +52,7 @@ async fn change(
 ) -> Result<(), Failure> {
     let mut choices = choices(common, &Default::default());
     choices.has_slow_writer = Some(stack::has_slow_writer(stacks));
-    match up::bring_up(common, &inventory.without_stacks(), choices, None).await? {
+    match driver::run(common, Request::of(&inventory.without_stacks(), choices), Goal::Apply).await? {
         exit::OK => {
             let mut sums = host_sums(inventory);
             sums.retain(|part, _| !ONLY_BY_UP.contains(&part.as_str()));

@@ -186,6 +186,7 @@ impl<'m> Home<'m> {
     /// Runs a command that may change something, and judges it by the state before and after.
     pub(super) fn skep(&mut self, command: &str) -> Run {
         let (before, inventory) = (self.calm(), self.inventory_text());
+        let must_leave_nothing = super::judge::edits_nodes(command) && self.ask("plan --exit-code").code == 0;
         self.note(&format!("skep {command}"));
         let disturbance = self.disturbance.take();
         let planted = self.plant(&before);
@@ -199,6 +200,10 @@ impl<'m> Home<'m> {
         self.report_of(command, lost);
         self.hear_of_data(command, &run);
         self.judge(command, &run, (&before, &inventory), disturbance);
+        if must_leave_nothing && run.code == 0 && disturbance.is_none() {
+            let left = self.left_to_do("plan");
+            self.report_of(command, left);
+        }
         // A manager with a new card has a new deploy key.
         if self.features.contains(&Feature::Serve)
             && [&run.stdout, &run.stderr].iter().any(|it| it.contains("ssh-ed25519"))

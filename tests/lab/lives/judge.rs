@@ -23,6 +23,12 @@ fn is_up(command: &str) -> bool {
     command.split(' ').next() == Some("up") && !command.contains("--limit")
 }
 
+pub(super) fn edits_nodes(command: &str) -> bool {
+    ["add", "promote", "demote", "replace", "rm"]
+        .iter()
+        .any(|verb| command.starts_with(&format!("node {verb} ")))
+}
+
 fn names(text: &str, service: &str) -> bool {
     text.split(|it: char| !it.is_alphanumeric() && it != '_').any(|word| word == service)
 }
@@ -127,7 +133,12 @@ impl Home<'_> {
             return Some(Rule::Truth.broken(format!("has returned 0, but {wrong}")));
         }
         let next = if is_up { "plan".to_owned() } else { format!("stack diff {stack}") };
-        let is_left = deploys && self.ask(&format!("{next} --exit-code")).code == 3;
+        if deploys { self.left_to_do(&next) } else { None }
+    }
+
+    /// `next` is the command that shows a plan.
+    pub(super) fn left_to_do(&mut self, next: &str) -> Option<Broken> {
+        let is_left = self.ask(&format!("{next} --exit-code")).code == 3;
         is_left.then(|| Rule::Plan.broken(format!("has returned 0, but `skep {next}` has more to do")))
     }
 

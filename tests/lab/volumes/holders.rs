@@ -207,9 +207,8 @@ pub(super) fn second_machine() {
     bench.on("n1", &format!("test -f {HELD}/n1/config"));
 
     let add = skep(bench, &format!("node add root@{}", bench.address("n2")));
-    add.exits(0).prints("take the backups of n1 over from n1").prints("n1 lacks the wrapper");
+    add.exits(0).prints("take the backups of n1 over from n1").never("lacks the wrapper");
     bench.on("n1", &format!("test ! -e {HELD}/n1 && test -f {HELD}/n2/config"));
     bench.on("n2", &format!("test -f {HELD}/n1/config"));
-    skep(bench, "up").exits(0).prints("Plan: 1 change on 1 node").prints("through the wrapper");
     skep(bench, "plan --exit-code").exits(0);
 }

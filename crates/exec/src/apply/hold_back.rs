@@ -2,10 +2,11 @@
 
 use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Effect, boot};
+use skep_plan::cluster::Finding;
 use skep_plan::plan::Exclusion::{self, ControllerHook, Managers, Restart, Swarm};
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::swarm::SwarmAction::{Drain, Init, Undrain};
-use skep_plan::plan::{Action, Step, Turn};
+use skep_plan::plan::{Action, Plan, Step, Turn};
 
 /// The sorts of steps that are no longer done on any node after this one has failed, each with the reason.
 pub(super) fn held_back_by(Step { node, action }: &Step, turn: &Turn) -> Vec<(Exclusion, Fault)> {
@@ -56,6 +57,17 @@ pub(super) fn held_back_by(Step { node, action }: &Step, turn: &Turn) -> Vec<(Ex
         _ => {}
     }
     held
+}
+
+/// What the run reports at its end, if the failure of this step does not even hold back its own node. The first backup into a
+/// new repository must not keep the services of a new machine down.
+pub(super) fn owed_after(Step { node, action }: &Step, plan: &Plan) -> Option<Finding> {
+    let is_backup = matches!(action, Action::Backup(BackupAction::Copy { .. }));
+    if !is_backup || !plan.swarm_actions().any(|(_, action)| action.makes_a_member()) {
+        return None;
+    }
+    let help = format!("fix the error above, and run `skep volume backup --limit {node}`");
+    Some(Finding::of(node, format!("the first backup of {node} into its new repository has failed"), help))
 }
 
 /// Whether a change interrupts the engine, and the engine runs again afterwards. It does not if an undo removes it.

@@ -248,11 +248,15 @@ fn has_one_writer(view: &ClusterView<'_>, host: &Host) -> bool {
         matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.is_taken());
     // Backups pin services, so their tasks start again on the same node. A single node is never cut off.
     let may_be_cut_off = inventory.backup.is_some() && inventory.nodes.len() > 1;
-    let has_slow_writer = view.choices.has_slow_writer.unwrap_or_else(|| lists_one_writer(host));
+    // If the run has not read the stacks, a member keeps what it has, and a new one gets what the others have.
+    let is_new = host.facts.swarm_files.certificate.is_empty();
+    let as_before =
+        || if is_new { view.hosts.values().any(lists_one_writer) } else { lists_one_writer(host) };
+    let has_slow_writer = view.choices.has_slow_writer.unwrap_or_else(as_before);
     inventory.swarm.one_writer.unwrap_or((may_be_cut_off || has_slow_writer) && !is_taken)
 }
 
-/// The first node needs the wrapper once there is a second one, but `skep node add` changes only the new node.
+/// The first node needs the wrapper once there is a second one, but `--limit` may leave it out.
 fn left_without_wrapper(view: &ClusterView<'_>, node: &NodeName, host: &Host) -> Option<Finding> {
     let is_left_out = !view.choices.includes(node) && view.membership().record(node).is_some();
     let message = format!("{node} lacks the wrapper that keeps two tasks from writing to one volume");

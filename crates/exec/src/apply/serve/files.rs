@@ -15,10 +15,11 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_inventory::notify::Unresolved;
 use skep_inventory::serve::Serve;
 use skep_inventory::serve::keys::{age_keys, git_login};
+use skep_plan::edit::{SETTINGS_FILE, settings_content};
 use skep_plan::plan::serve::WantedFile::{self, Absent, Kept, NotHere, Sent};
 use skep_plan::plan::serve::{
     Content, GIVEN_FILES, HOST_KEYS, Installed, KnownNode, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD,
-    PAGE_PROXY_SECRET, Rights, Settings, UNIT, WantedFiles, unit_text,
+    PAGE_PROXY_SECRET, Rights, UNIT, WantedFiles, unit_text,
 };
 
 use super::program::{Glibc, Programs};
@@ -96,10 +97,9 @@ impl<'a> FileSources<'a> {
     /// What all serving nodes get alike.
     async fn shared_files(&mut self, swarm: &str) -> Result<WantedFiles, Fault> {
         let (inventory, serve) = (self.inventory, self.serve);
-        let settings = serde_json::json!(Settings::of(inventory, &serve.policy));
         let files = [
             (UNIT, sent(unit_text())),
-            ("settings.json", sent(format!("{settings:#}\n"))),
+            (SETTINGS_FILE, Sent(settings_content(inventory, &serve.policy))),
             ("git-credentials", key(&serve.git_credentials, |bytes| git_login(&text(bytes)?, serve))?),
             ("age-key", key(&serve.age_key, |bytes| Ok(age_keys(&text(bytes)?)))?),
             ("git-crypt-key", key(&serve.git_crypt_key, Ok)?),

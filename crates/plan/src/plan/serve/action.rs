@@ -14,7 +14,7 @@ use super::{AGENT, KnownNode, needs_agents};
 /// The content of a file, which may be a secret. It is neither printed nor written to a journal.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Content {
-    pub(super) sum: String,
+    pub(crate) sum: String,
     bytes: Arc<Vec<u8>>,
 }
 

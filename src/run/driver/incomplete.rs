@@ -7,14 +7,14 @@ use skep_plan::cluster::health::Health;
 use skep_view::report::Cue;
 use skep_watch::next_step::left_open;
 
-use crate::run::exit;
+use crate::run::exit::Halt;
 use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
 
 /// Says what works, and names the command that has to come first, if there is one. Otherwise, each error has its own help.
 pub(super) fn explain(flow: &Workflow<'_>, stacks: &Stacks) {
     let run = &flow.run;
-    let is_left = flow.code == Some(exit::FAILED) || !flow.findings.is_empty();
+    let is_left = matches!(flow.halt, Some(Halt::Failed | Halt::Declined)) || !flow.findings.is_empty();
     if !is_left || any_failed(&flow.accounts) || run.stop.is_asked() || run.common.is_declined() {
         return;
     }

@@ -1,0 +1,138 @@
+//! Plans or runs all [stages](super::stages), for `skep plan`, `skep up`, the node commands, the rescues and `skep serve`.
+
+mod agenda;
+mod incomplete;
+pub(crate) mod managers;
+mod outcome;
+pub(super) mod outlook;
+mod planned;
+
+use std::sync::OnceLock;
+
+use skep_event::Command;
+use skep_inventory::model::Inventory;
+use skep_plan::cluster::Choices;
+use skep_plan::plan::Plan;
+use skep_plan::plan::swarm::replacement;
+use skep_view::report::Cue;
+
+pub(super) use self::agenda::Agenda;
+pub(super) use self::outcome::Outcome;
+pub(super) use self::planned::Planned;
+use crate::run::console::ssh_key;
+use crate::run::exit::{self, Halt};
+use crate::run::failure::Failure;
+use crate::run::inputs::WholeInventory;
+use crate::run::inventory_change::InventoryChange;
+use crate::run::options::Common;
+use crate::run::stages::{STAGES, fresh_boards, restoring};
+use crate::run::workflow::Workflow;
+use crate::run::{Run, stack};
+
+/// What a command wants of the cluster.
+pub(crate) struct Request<'a> {
+    pub(crate) inventory: &'a WholeInventory,
+    pub(crate) choices: Choices,
+    /// The change of the file that has led to this inventory. It is written when the user has agreed.
+    pub(crate) edit: Option<&'a InventoryChange<'a>>,
+    /// The inventory without that change. With it, nodes outside the limit get what follows from the change.
+    pub(crate) before: Option<&'a Inventory>,
+}
+
+/// How far a run goes.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Goal {
+    /// It only shows the plan, and returns this code if that has changes.
+    Plan {
+        if_pending: u8,
+    },
+    Apply,
+}
+
+impl<'a> Request<'a> {
+    /// The inventory as its file has it.
+    pub(crate) fn of(inventory: &'a WholeInventory, choices: Choices) -> Self {
+        Self { inventory, choices, edit: None, before: None }
+    }
+}
+
+/// Reads the user's files and the hosts, goes through the stages, and returns the exit code.
+pub(crate) async fn run(common: &Common, request: Request<'_>, goal: Goal) -> Result<u8, Failure> {
+    let Request { inventory, choices, edit, before } = request;
+    let common = &common.with_one_plan();
+    let applies = goal == Goal::Apply;
+    let command = match goal {
+        Goal::Plan { .. } => Command::Plan,
+        Goal::Apply => edit.map_or(Command::Up, |edit| edit.command.clone()),
+    };
+    let mut agenda = Agenda::read(common, inventory, &command)?;
+    let choices = agenda.stacks.inform(choices);
+    if let Some(code) = managers::refuse(common, inventory, &choices, command.clone(), applies)? {
+        return Ok(code);
+    }
+    ssh_key::offer_if_missing(common, inventory).await;
+
+    let with_first_logins = OnceLock::new();
+    let run = Run { edit, before, ..Run::begin(common, inventory, choices, command, applies)? };
+    let mut flow = Workflow::open(run, applies).await?;
+    refuse_early(&mut flow).await;
+    agenda.agreed_logins = Box::pin(fresh_boards::offer(&mut flow, &with_first_logins)).await;
+
+    if let Goal::Plan { if_pending } = goal {
+        return Box::pin(show(flow, &agenda, if_pending)).await;
+    }
+    if flow.halt.is_none() {
+        flow.halt = apply(&mut flow, &mut agenda).await;
+    }
+    if !flow.run.choices.hosts_only {
+        restoring::report_unfinished(&mut flow);
+        incomplete::explain(&flow, &agenda.stacks);
+    }
+    Ok(flow.end_for_all().await)
+}
+
+/// Runs each stage that has what it needs. Returns why the first one has halted, if one has.
+pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Option<Halt> {
+    for (stage, needs) in STAGES {
+        if !agenda.outcomes.meet(needs) {
+            continue;
+        }
+        let is_called_off = flow.run.stop.is_asked() || flow.run.common.is_declined();
+        // A stage without needs may have to report what the others have left.
+        let outcome = if is_called_off && !needs.is_empty() {
+            Outcome::Halted(Halt::Declined)
+        } else {
+            stage.apply(flow, agenda).await
+        };
+        // A plan that is not executed halts only its own stage.
+        agenda.outcomes.add(*stage, outcome.unless(flow.halt.take()));
+    }
+    agenda.outcomes.halt()
+}
+
+async fn show(mut flow: Workflow<'_>, agenda: &Agenda, if_pending: u8) -> Result<u8, Failure> {
+    let common = flow.run.common;
+    let mut is_pending = false;
+    for (stage, _) in STAGES {
+        for planned in stage.plan(flow.connections(), agenda).await {
+            is_pending |= planned.is_pending();
+            planned.show(&mut flow).inspect_err(|_| common.cue(Cue::Present))?;
+        }
+    }
+    common.cue(Cue::Present);
+    if !flow.fleet.unreachable.is_empty() {
+        flow.halt.get_or_insert(Halt::Unreachable);
+    }
+    Ok(flow.finish(if is_pending { if_pending } else { exit::OK }))
+}
+
+/// Refuses what cannot work. A first login would come before the plan that says so.
+async fn refuse_early(flow: &mut Workflow<'_>) {
+    if flow.halt.is_none() && flow.run.command == Command::NodeReplace {
+        let refusals = replacement::refusals(&flow.view());
+        if !refusals.is_empty() {
+            flow.show(&Plan::refused(refusals));
+        }
+    }
+    stack::served::refuse_old_checkout(flow).await;
+}

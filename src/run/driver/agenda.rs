@@ -1,0 +1,45 @@
+//! What a run has read before its stages, and what one stage leaves for a later one.
+
+use std::collections::BTreeSet;
+
+use skep_event::Command;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::plan::{Phase, Step};
+
+use super::outcome::Outcomes;
+use crate::run::failure::Failure;
+use crate::run::options::Common;
+use crate::run::stack::{self, Stacks};
+
+#[derive(Default)]
+pub(in crate::run) struct Agenda {
+    /// The stacks that this run deploys.
+    pub(in crate::run) stacks: Stacks,
+    /// Whether it should deploy others too, whose files have errors.
+    pub(in crate::run) lacks_stacks: bool,
+    /// The nodes to whose first login the user has agreed already.
+    pub(in crate::run) agreed_logins: Vec<NodeName>,
+    /// The nodes that are within the limit only while the hosts are changed and verified. Their work in later stages need
+    /// not follow from the edit.
+    pub(in crate::run) followers: BTreeSet<NodeName>,
+    pub(in crate::run) last_hooks: Vec<Phase<Vec<Step>>>,
+    /// Whether a new member has not got the image of a global service.
+    pub(in crate::run) lacks_images: bool,
+    pub(in crate::run) outcomes: Outcomes,
+}
+
+impl Agenda {
+    pub(super) fn read(common: &Common, inventory: &Inventory, command: &Command) -> Result<Self, Failure> {
+        if *command == Command::NodeReplace {
+            // A wrong file must not keep the node and its other services away.
+            let (stacks, failures) = Stacks::projects_on(common, inventory, &common.limit);
+            failures.iter().for_each(|failure| failure.print(&common.printer()));
+            return Ok(Self { stacks, lacks_stacks: !failures.is_empty(), ..Self::default() });
+        }
+        let stacks = stack::read_wanted(common, inventory)?;
+        if !command.only_plans() {
+            stacks.check_for_serve(inventory)?;
+        }
+        Ok(Self { stacks, ..Self::default() })
+    }
+}

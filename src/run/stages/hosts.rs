@@ -1,0 +1,161 @@
+//! The stage with the main plan: packages, engines, shares, backups, and the members of the swarm.
+
+use skep_agent::resource::disk::probe::Block;
+use skep_inventory::hardware::Disk;
+use skep_inventory::model::RebootPolicy;
+use skep_plan::checks::due;
+use skep_plan::cluster::Finding;
+use skep_plan::edit::Touched;
+use skep_plan::plan::swarm::SwarmAction;
+use skep_plan::plan::{self, Plan};
+
+use super::{Stage, floating, last_hooks, serve_setup, taken_out};
+use crate::run::checks::joined;
+use crate::run::commands::backup;
+use crate::run::console::ask;
+use crate::run::driver::{Agenda, Outcome, Planned, outlook};
+use crate::run::nodes::connections::Connections;
+use crate::run::nodes::settle;
+use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::{gate, inventory_change};
+
+pub(super) async fn plan(connections: Connections<'_>, agenda: &Agenda) -> Vec<Planned> {
+    let mut plan = plan::make(&connections.view());
+    plan.warn(taken_out::warnings(connections).await);
+    plan.warn(due::findings(&connections.view()));
+    floating::check(connections, &agenda.stacks, &mut plan).await;
+    vec![Planned::judged(connections, plan).await]
+}
+
+pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outcome {
+    flow.run.choices.reboot |= may_reboot(flow);
+    let agreed = may_format(flow.connections());
+    flow.run.choices.format.extend(agreed);
+    let warning = add_followers(flow, agenda);
+    converge(flow, agenda, warning).await
+}
+
+/// Widens the limit of a node command to the nodes that only its edit changes. Returns the warning about the others.
+fn add_followers(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Option<Finding> {
+    let touched = Touched::by_edit(&flow.view(), flow.run.before?);
+    flow.run.choices.limit.as_mut()?.extend(touched.following.clone());
+    agenda.followers.clone_from(&touched.following);
+    let warning = touched.warning()?;
+    // `skep serve` must not learn that all hosts have the edit.
+    flow.run.before = None;
+    Some(warning)
+}
+
+/// Plans, asks and applies, until nothing more can be planned.
+async fn converge(flow: &mut Workflow<'_>, agenda: &mut Agenda, warning: Option<Finding>) -> Outcome {
+    let mut plan = settle::plan_at_rest(flow).await;
+    if !plan.is_empty() && !flow.run.choices.hosts_only {
+        plan.warn(serve_setup::missing_programs(flow.connections()).await);
+    }
+    plan.warn(taken_out::warnings(flow.connections()).await);
+    plan.warn(warning);
+    loop {
+        let done = match Box::pin(carry_out(flow, agenda, plan)).await {
+            Ok(done) => done,
+            Err(outcome) => return outcome,
+        };
+        let Some(next) = next_plan(flow, &done).await else { return Outcome::Done };
+        plan = next;
+    }
+}
+
+/// Returns the plan as it was executed. Fails if none of its steps has begun.
+async fn carry_out(flow: &mut Workflow<'_>, agenda: &mut Agenda, mut plan: Plan) -> Result<Plan, Outcome> {
+    Box::pin(floating::check(flow.connections(), &agenda.stacks, &mut plan)).await;
+    let decision = gate::for_hosts(flow.connections(), plan).await;
+    if !decision.plan().is_empty() && decision.plan().refusals.is_empty() {
+        outlook::foresee(flow.connections(), agenda, Stage::Hosts).await;
+    }
+    let mut plan = flow.agree(DO_THIS, decision).ok_or(Outcome::Open)?;
+    if keeps_inventory(flow.connections(), &plan) {
+        return Err(Outcome::Open);
+    }
+    if !inventory_change::write_edit(&mut flow.run) {
+        return Err(Outcome::FAILED);
+    }
+    last_hooks::put_off(&mut plan, flow.run.inventory, agenda);
+    if let Err(failure) = Box::pin(backup::execute_unlocked(flow, &plan)).await {
+        flow.run.print_failure(&failure);
+        return Err(Outcome::FAILED);
+    }
+    if let Some(halt) = flow.halt {
+        return Err(Outcome::Halted(halt));
+    }
+    flow.fleet.joined.extend(joined::newcomers(&plan));
+    Ok(Plan::clone(&plan))
+}
+
+/// The steps that could not be planned before. For example, skep cannot see what a stopped engine has until it runs.
+async fn next_plan(flow: &mut Workflow<'_>, done: &Plan) -> Option<Plan> {
+    let leads_on = leads_on(flow, done);
+    let may_have_more = leads_on || !done.problems.is_empty();
+    if !flow.is_well() || done.is_empty() || !may_have_more {
+        return None;
+    }
+    flow.look_again().await;
+    if done.has_cures() {
+        settle::await_members(flow).await;
+    }
+    let plan = settle::plan_at_rest(flow).await;
+    let has_new_steps = !plan.is_empty() && plan.phases != done.phases;
+    (has_new_steps && (leads_on || plan.problems != done.problems)).then_some(plan)
+}
+
+/// Whether a plan makes further steps possible.
+fn leads_on(flow: &Workflow<'_>, done: &Plan) -> bool {
+    let is_removal =
+        |action: &SwarmAction| matches!(action, SwarmAction::Remove { .. } | SwarmAction::Forget { .. });
+    // The firewall closes to a member only after it has left.
+    let closes =
+        flow.run.inventory.firewall().is_some() && done.swarm_actions().any(|(_, action)| is_removal(action));
+    // Only a member whose engine has started is made available again.
+    closes || done.has_cures() || flow.view().membership().has_drained_members()
+}
+
+/// Asks whether to reboot nodes that need it, if the inventory says so. This comes before the plan, which depends on
+/// the answer.
+fn may_reboot(Workflow { run, fleet, .. }: &Workflow<'_>) -> bool {
+    if fleet.busy || run.choices.reboot || run.inventory.boot.reboot != RebootPolicy::Ask {
+        return false;
+    }
+    let due: Vec<_> = plan::reboots_due(&run.view(fleet)).into_keys().map(|node| node.0).collect();
+    !due.is_empty() && ask::reboots(run, &due)
+}
+
+/// Asks for each blank disk whether to format it. `--yes` is not an answer to that.
+fn may_format(connections: Connections<'_>) -> Vec<String> {
+    let view = connections.view();
+    let run = connections.run;
+    let agrees = |(word, disk, block): &(String, &Disk, &Block)| {
+        let kind = disk.format.map_or("", |format| format.name());
+        let question = format!(
+            "skep finds nothing on the disk {} for {word}: {}.\nFormat it with {kind}? This cannot be undone.",
+            disk.id,
+            block.title()
+        );
+        !run.choices.format.contains(word)
+            && ask::may_offer(run.common)
+            && ask::confirm(&run.reporter, &question)
+    };
+    plan::hardware::blank(&view).into_iter().filter(agrees).map(|(word, ..)| word).collect()
+}
+
+/// Whether a change of the inventory stays unwritten, because the user has not agreed to it. An empty plan asks no
+/// question, and the plan for a host that skep cannot read is empty.
+fn keeps_inventory(connections: Connections<'_>, plan: &Plan) -> bool {
+    let Connections { run, fleet, .. } = connections;
+    let is_unread = connections.view().chosen().any(|node| !fleet.hosts.contains_key(&node.name));
+    let keeps = run.edit.is_some() && plan.is_empty() && is_unread && !run.common.yes;
+    if keeps {
+        let file = run.common.inventory.display();
+        run.note(&format!(
+            "{file} is not changed; with `--yes`, skep changes it for hosts that it cannot read too"
+        ));
+    }
+    keeps
+}

@@ -1,0 +1,52 @@
+//! The stages for services: the labels of their data, the stacks of the inventory, and the pins of all other stacks.
+
+use skep_base::words::list;
+use skep_event::part::Intention;
+use skep_inventory::model::Inventory;
+
+use super::{Stage, restoring};
+use crate::run::driver::{Agenda, Outcome, Planned, outlook};
+use crate::run::execute;
+use crate::run::nodes::connections::Connections;
+use crate::run::volume::pins::{self, OtherStacks};
+use crate::run::workflow::Workflow;
+
+pub(super) async fn follow_data(flow: &mut Workflow<'_>) -> Outcome {
+    if restoring::is_due(flow.connections()) && !Box::pin(restoring::correct_labels(flow)).await {
+        return Outcome::FAILED;
+    }
+    Outcome::of(pins::follow_restored(flow).await)
+}
+
+pub(super) fn intention(inventory: &Inventory) -> Option<Intention> {
+    let stacks = Vec::from_iter(inventory.stacks.iter().map(|stack| stack.name.clone()));
+    let line = Intention::new("stacks", Vec::new(), format!("deploy {} from your files", list(&stacks)));
+    (!stacks.is_empty()).then_some(Intention { stacks, ..line })
+}
+
+pub(super) async fn deploy(flow: &Workflow<'_>, agenda: &Agenda) -> Outcome {
+    let later = async || outlook::after(flow.connections(), agenda, Stage::Stacks).await;
+    Outcome::of(agenda.stacks.deploy(flow, &later).await && !agenda.lacks_stacks)
+}
+
+pub(super) async fn plan_others(connections: Connections<'_>) -> Vec<Planned> {
+    let OtherStacks { note, pins } = OtherStacks::read(connections).await;
+    let mut planned = Vec::from_iter(note.map(Planned::Note));
+    if let Some(plan) = pins {
+        planned.push(Planned::judged(connections, plan).await);
+    }
+    planned
+}
+
+pub(super) async fn pin_others(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
+    pins::name_waiting(flow.connections()).await;
+    let OtherStacks { note, pins } = OtherStacks::read(flow.connections()).await;
+    if let Some(note) = note {
+        flow.run.note(&note);
+    }
+    let Some(plan) = pins else { return Outcome::Done };
+    if !plan.is_empty() {
+        outlook::foresee(flow.connections(), agenda, Stage::OtherStacks).await;
+    }
+    Outcome::of(execute::whole(flow, plan).await)
+}
