@@ -53,6 +53,7 @@ use crate::run::console::{ask, log};
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::nodes::history;
+use crate::run::nodes::unread::Unread;
 use crate::run::options::Common;
 
 /// One run of a command on the hosts of an inventory.
@@ -66,6 +67,7 @@ pub(crate) struct Run<'a> {
     pub(crate) command: Command,
     pub(crate) begun: Instant,
     pub(crate) downloads: Downloads,
+    unread: Unread,
     /// Kept for the whole run, so that the user is asked once for each passphrase and password.
     identities: Arc<Identities>,
     /// The state of the inventory file that this run follows.
@@ -205,6 +207,7 @@ impl<'a> Run<'a> {
             stop,
             begun: Instant::now(),
             downloads,
+            unread: Unread::default(),
             identities: Arc::new(
                 Identities::from_env()
                     .with_penalties_in(this_computer::folder("XDG_CACHE_HOME", ".cache").join("penalties")),
@@ -322,12 +325,22 @@ impl<'a> Run<'a> {
 
     /// Ends the sessions with all hosts.
     pub(crate) async fn leave(&self, sessions: &Sessions) {
+        self.print_unread();
         join_all(sessions.values().map(HostSession::finish)).await;
     }
 
     /// Shows the plan of a stack.
     pub(crate) fn show_stack(&self, plan: &StackPlan) {
-        (self.sink)(Event::StackPlanned { plan: plan.clone() });
+        let mut plan = plan.clone();
+        plan.warnings.extend(self.unread.take());
+        (self.sink)(Event::StackPlanned { plan });
+    }
+
+    /// Warns of the failed reads that no plan has named.
+    fn print_unread(&self) {
+        for warning in self.unread.take() {
+            self.note(&report::finding(report::Level::Warning, &warning, self.common.printer().stderr()));
+        }
     }
 
     /// Prints a failure above the live lines.

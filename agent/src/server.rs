@@ -9,6 +9,7 @@ mod exercise;
 pub mod hand_over;
 pub mod lock;
 pub mod look;
+pub mod measure;
 pub mod old_images;
 mod outcome;
 pub mod overlay;
@@ -55,6 +56,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             address.parse().map_err(io::Error::other).and_then(|it| hand_over::run(verb, it))
         }
         [overlay::COMMAND, ref addresses @ ..] => overlay::run(addresses),
+        [measure::COMMAND] => measure::run(),
         ["ask", ref words @ ..] => ask::run(words),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => match limited(&words) {

@@ -34,6 +34,7 @@ impl Run<'_> {
 
     /// The same for a run whose plans have made promises. `differences` are those that it has not kept.
     pub(crate) fn finish_with(&self, end: &End<'_>, differences: Vec<Finding>) -> u8 {
+        self.print_unread();
         let controller = NodeName::from(CONTROLLER);
         let names = self.inventory.nodes.iter().map(|node| &node.name);
         let names = names.chain(end.accounts.contains_key(&controller).then_some(&controller));

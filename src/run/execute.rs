@@ -142,7 +142,8 @@ async fn running_before(connections: Connections<'_>, plan: &Plan) -> Option<Swa
     if plan.is_empty() || restoring::is_due(connections) {
         return None;
     }
-    manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok()
+    let swarm = manager::of(connections.run, connections.fleet)?.task_snapshot().await;
+    connections.run.unread.note("that all services run as before", swarm)
 }
 
 /// Brings the images and makes the pins. Returns the swarm before the first step, if that matters.
@@ -155,7 +156,8 @@ async fn prepare(
         .await
         .map_err(pull::before_any_change)?;
     manager.add_pins(&plan.verdict().pins).await?;
-    Ok(manager.snapshot().await.ok().map(|swarm| (manager, swarm)))
+    let swarm = connections.run.unread.note("that the nodes keep their images", manager.snapshot().await);
+    Ok(swarm.map(|swarm| (manager, swarm)))
 }
 
 /// The executor of a plan of services, which waits for each of them up to `limit`.

@@ -24,6 +24,7 @@ use crate::run::volume::catalog::{self, History};
 
 /// Lets the gate judge a plan of hosts. Sends no request if the plan leaves all tasks alone.
 pub(crate) async fn for_hosts(connections: Connections<'_>, mut plan: Plan) -> Decision<Plan> {
+    plan.refusals.extend(connections.run.unread.refusal(&plan));
     let manager = manager_for(connections, &plan);
     let mut swarm = SwarmSnapshot::default();
     if let Some(manager) = &manager {

@@ -9,3 +9,4 @@ pub(crate) mod manager;
 pub(super) mod outdated;
 pub(super) mod read_hosts;
 pub(super) mod settle;
+pub(super) mod unread;

@@ -126,7 +126,9 @@ impl<'a> Workflow<'a> {
         if !self.run.common.json {
             self.run.reporter.cue(Cue::OwnTexts(own_texts::replaced_by(plan)));
         }
-        (self.run.sink)(Event::Planned { plan: plan.clone() });
+        let mut shown = plan.clone();
+        shown.warnings.extend(self.run.unread.take());
+        (self.run.sink)(Event::Planned { plan: shown });
         if !plan.refusals.is_empty() {
             self.halt = Some(Halt::Refused);
         }

@@ -15,6 +15,7 @@ mod standby;
 mod store;
 mod successors;
 mod target;
+mod unread;
 
 use std::fs;
 
@@ -64,6 +65,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_second_node_takes_over_the_backups_of_the_first", holders::second_machine),
         ("a_node_command_leaves_nothing_for_the_next_plan", node_commands::leave_nothing),
         ("a_replaced_node_gets_its_service_and_project_though_a_backup_fails", node_commands::replace),
+        ("a_volume_or_a_node_that_cannot_be_read_is_not_empty", unread::run),
         ("databases_outlast_power_cuts_1_to_5", || power_cuts::run(0..5)),
         ("databases_outlast_power_cuts_6_to_10", || power_cuts::run(5..10)),
         ("databases_outlast_power_cuts_11_to_15", || power_cuts::run(10..15)),

@@ -11,12 +11,13 @@ use serde::{Deserialize, Serialize};
 use skep_docker::Container;
 
 use super::Streams;
-use crate::backup::folders::{folder_name, is_remote};
+use super::measure::{self, Contents, if_there, is_local, mount_table};
+use crate::backup::folders::folder_name;
 use crate::backup::volume::{Volume, VolumeKind};
 use crate::facts::hardware::Hardware;
-use crate::host::Host;
 use crate::host::http::{self, SOCKET};
-use crate::host::mounts::{self, Row};
+use crate::host::mounts::Row;
+use crate::host::{Fault, Host};
 
 /// The first word of the command.
 pub const COMMAND: &str = "task-files";
@@ -27,7 +28,7 @@ const MOST_FILES: u64 = 100_000;
 /// The answer of a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskFiles {
-    /// The named volumes, and the folders that the tasks write to, which have files on this node itself.
+    /// The named volumes, and the folders that the tasks write to, which have files on this node itself or cannot be read.
     pub filled: Vec<String>,
     /// The anonymous volumes of the tasks.
     pub anonymous: Vec<Anonymous>,
@@ -43,6 +44,9 @@ pub struct TaskFiles {
     /// The disks and devices of the node. None from an older agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hardware: Option<Hardware>,
+    /// The anonymous volumes that cannot be read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unread: Vec<Fault>,
 }
 
 /// A volume that the engine removes together with its task.
@@ -71,10 +75,11 @@ fn read(services: &[&str]) -> io::Result<TaskFiles> {
     let get = |path: &str| http::get(Path::new(SOCKET), path, LIMIT).map_err(io::Error::other);
     let containers = get("/containers/json")?;
     let volumes = Volume::all(&get("/volumes")?, &containers);
-    let table: Vec<_> = mounts::rows(&String::from_utf8_lossy(&fs::read("/proc/self/mountinfo")?)).collect();
+    let table = mount_table()?;
     let named = volumes.iter().filter(|volume| volume.kind == VolumeKind::Local);
     let mut paths: Vec<_> = named.map(|volume| (volume.name.clone(), volume.path.clone())).collect();
     let mut anonymous = Vec::new();
+    let mut unread = Vec::new();
     let mut lost_binds = Vec::new();
     for container in Container::all(&containers) {
         let Some(service) = container.service().filter(|service| services.contains(service)) else {
@@ -87,7 +92,13 @@ fn read(services: &[&str]) -> io::Result<TaskFiles> {
             let folder = volume.map_or_else(|| folder_name(mount.source()?), |volume| volume.binds.clone());
             paths.extend(folder.map(|folder| (folder.clone(), folder.into())));
             if let Some(Volume { name, path, kind: VolumeKind::Anonymous, .. }) = volume {
-                let (files, bytes) = count(path, MOST_FILES, &table);
+                let Contents { files, bytes, .. } = match count(path, MOST_FILES, &table) {
+                    Ok(contents) => contents,
+                    Err(error) => {
+                        unread.push(Fault::new(format!("an anonymous volume of {service}"), error));
+                        continue;
+                    }
+                };
                 let target = mount.destination().unwrap_or_default().to_owned();
                 anonymous.push(Anonymous {
                     service: service.to_owned(),
@@ -99,7 +110,7 @@ fn read(services: &[&str]) -> io::Result<TaskFiles> {
             }
         }
     }
-    paths.retain(|(_, path)| count(path, 1, &table).0 > 0);
+    paths.retain(|(_, path)| !count(path, 1, &table).is_ok_and(|found| found.files == 0));
     let standalone = Container::all(&containers).filter(|it| it.service().is_none());
     let standalone = standalone.map(|it| it.name().to_owned()).collect();
     let filled = paths.into_iter().map(|(name, _)| name).collect();
@@ -109,6 +120,7 @@ fn read(services: &[&str]) -> io::Result<TaskFiles> {
         standalone,
         has_one_writer: crate::devices::has_one_writer(),
         lost_binds,
+        unread,
         hardware: Some(Hardware::read(&Host::real())),
     })
 }
@@ -118,30 +130,26 @@ fn is_gone(path: &Path, table: &[Row]) -> bool {
     is_local(path, table) && path.try_exists().is_ok_and(|exists| !exists)
 }
 
-fn is_local(path: &Path, table: &[Row]) -> bool {
-    !mounts::covering(table, path).is_some_and(|row| is_remote(&row.info.fstype))
-}
-
-/// The number and the size of the files at a path. It does not enter the mounts of file servers, which may hang.
-fn count(path: &Path, most: u64, table: &[Row]) -> (u64, u64) {
-    let is_local = |path: &PathBuf| is_local(path, table);
-    let real = Some(path.to_owned()).filter(is_local).and_then(|path| fs::canonicalize(path).ok());
-    let (mut open, mut files, mut bytes) = (Vec::from_iter(real), 0, 0);
-    while let Some(path) = open.pop().filter(|_| files < most) {
-        match is_local(&path).then(|| fs::symlink_metadata(&path)) {
-            Some(Ok(file)) if file.is_file() => (files, bytes) = (files + 1, bytes + file.len()),
-            Some(Ok(file)) if file.is_dir() => {
-                open.extend(fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path()))
-            }
-            _ => {}
-        }
+/// The files that the node itself has at a path. It does not enter the mounts of file servers, which may hang.
+fn count(path: &Path, most: u64, table: &[Row]) -> io::Result<Contents> {
+    if is_local(path, table)
+        && let Some(real) = if_there(fs::canonicalize(path))?
+        && is_local(&real, table)
+    {
+        return measure::count(real, most, &|path| is_local(path, table));
     }
-    (files, bytes)
+    Ok(Contents::default())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::host::mounts;
+
+    fn count(path: &Path, most: u64, table: &[Row]) -> (u64, u64) {
+        let found = super::count(path, most, table).unwrap();
+        (found.files, found.bytes)
+    }
 
     #[test]
     fn only_files_of_the_node_itself_count() {

@@ -60,6 +60,8 @@ async fn read_stopping_tasks(plan: &impl Subject, input: &mut GateInput<'_>, sou
         input.facts.add_surroundings(&node, &files);
         input.facts.files.insert(node, files);
     }
+    input.facts.unread_files =
+        nodes.into_iter().filter(|node| !input.facts.files.contains_key(node)).collect();
     let departures = forecast.departures();
     if !departures.is_empty() {
         input.facts.catalog = source.catalog(departures).await;
@@ -71,12 +73,12 @@ async fn answer_questions(verdict: &Verdict, input: &mut GateInput<'_>, source: 
     let (unobtainable, surveys) = join(source.unobtainable(questions), source.survey(paths)).await;
     input.facts.unobtainable = unobtainable;
     // A node that gives no survey, as to the limited login, still reports its hardware with the files of no task.
-    let is_unread =
-        |node: &&NodeName| !surveys.contains_key(node) && !input.facts.hardware.contains_key(node);
-    let unread = paths.keys().filter(is_unread).cloned().collect();
+    let mut unread = BTreeSet::from_iter(paths.keys().filter(|node| !surveys.contains_key(node)).cloned());
     for (node, files) in source.task_files(&[], &unread).await {
         input.facts.add_surroundings(&node, &files);
+        unread.remove(&node);
     }
+    input.facts.unread_paths = unread;
     for (node, Survey { absent, hardware }) in surveys {
         input.facts.absent.entry(node.clone()).or_default().extend(absent);
         input.facts.hardware.insert(node, hardware);

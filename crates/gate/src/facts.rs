@@ -78,6 +78,10 @@ pub(crate) struct Facts {
     pub(crate) catalog: Option<Catalog>,
     /// Why nodes cannot get images.
     pub(crate) unobtainable: Obstacles,
+    /// The nodes that have not said what their tasks have stored.
+    pub(crate) unread_files: BTreeSet<NodeName>,
+    /// The nodes that have not said which paths they have.
+    pub(crate) unread_paths: BTreeSet<NodeName>,
 }
 
 /// What a node has found at some paths.

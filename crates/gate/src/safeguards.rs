@@ -20,6 +20,7 @@ mod start_first;
 mod switch_back;
 mod switch_forth;
 mod unpinned;
+mod unread;
 mod writer;
 
 use crate::deployment::Draft;
@@ -40,7 +41,7 @@ pub(crate) const OF_FILES: [FileSafeguard; 10] = [
 ];
 
 /// The safeguards that judge what any plan does to tasks. The first one adds pins, and the others see the forecast with them.
-pub(crate) const OF_TASKS: [TaskSafeguard; 16] = [
+pub(crate) const OF_TASKS: [TaskSafeguard; 17] = [
     data::judge,
     replaced_data::judge,
     unpinned::judge,
@@ -57,6 +58,7 @@ pub(crate) const OF_TASKS: [TaskSafeguard; 16] = [
     placed_files::judge,
     address::judge,
     projects::judge,
+    unread::judge,
 ];
 
 pub(crate) type TaskSafeguard = fn(&GateInput<'_>, &Forecast, &mut Verdict);

@@ -166,8 +166,10 @@ async fn fetch(connections: Connections<'_>, node: &NodeName) -> Result<Backup, 
         false => None,
     };
     // The manager has it even if this computer does not.
-    let password = session.output_of(&format!("cat {SETTINGS}/password"), MOST).await.ok();
-    let volumes_password = password.and_then(|bytes| String::from_utf8(bytes).ok()).map(SecretString::from);
+    let password =
+        session.output_of(&format!("[ ! -e {SETTINGS}/password ] || cat {SETTINGS}/password"), MOST).await?;
+    let volumes_password =
+        String::from_utf8(password).ok().filter(|text| !text.is_empty()).map(SecretString::from);
     Ok(Backup { manifest, state, unlock_key, volumes_password })
 }
 

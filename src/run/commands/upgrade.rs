@@ -1,9 +1,14 @@
 //! `skep upgrade`: upgrades the packages of all nodes.
 
+use std::collections::BTreeMap;
+
 use futures_util::future::join_all;
 use skep_agent::resource::{Progress, Receipt};
 use skep_engine::Engine;
 use skep_event::{Command, Event};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::plan::Plan;
 use skep_plan::plan::undo::{PastAction, PastStep};
 use skep_plan::plan::upgrade::offers::{Offers, script};
 use skep_plan::plan::upgrade::{Scope, UpgradeFacts, upgrade};
@@ -23,13 +28,13 @@ pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Resul
     let inventory = load(common)?;
     let command = if plan_only { Command::UpgradePlan } else { Command::Upgrade };
     let mut flow = Workflow::begin(common, &inventory, command, &[]).await?;
-    let found = look(flow.connections()).await;
+    let plan = plan(flow.connections(), scope).await;
     if plan_only {
-        let decision = gate::for_hosts(flow.connections(), upgrade(&flow.view(), &found, scope)).await;
+        let decision = gate::for_hosts(flow.connections(), plan).await;
         flow.show(decision.plan());
         return Ok(flow.end_for_all().await);
     }
-    let is_done = execute::if_agreed(&mut flow, DO_THIS, |view| upgrade(view, &found, scope)).await;
+    let is_done = execute::if_agreed(&mut flow, DO_THIS, |_| plan).await;
     let id = flow.run.id().to_owned();
     let code = flow.end_for_all().await;
     if !is_done && has_upgraded(&id) {
@@ -46,8 +51,25 @@ fn has_upgraded(run: &str) -> bool {
     undo::read(run).is_ok_and(|record| record.past_run().list.iter().any(is_upgrade))
 }
 
-/// Asks all hosts at once what apt offers, and a manager which networks are encrypted.
-async fn look(connections: Connections<'_>) -> UpgradeFacts {
+async fn plan(connections: Connections<'_>, scope: Scope) -> Plan {
+    let offers = offers(connections).await;
+    let with =
+        |encrypted| upgrade(&connections.view(), &UpgradeFacts { offers: offers.clone(), encrypted }, scope);
+    let fault = match connections.ask_manager(Engine::encrypted_networks).await {
+        Ok(encrypted) => return with(encrypted.unwrap_or_default()),
+        Err(fault) => fault,
+    };
+    let plan = with(Vec::new());
+    if plan == with(vec!["any".to_owned()]) {
+        return plan;
+    }
+    let message =
+        format!("the new engine is a risk for encrypted networks, and skep cannot list these: {fault}");
+    Plan::refused(vec![Finding::new(&[], message, "run this again when `skep status` shows the services")])
+}
+
+/// Asks all hosts at once what apt offers.
+async fn offers(connections: Connections<'_>) -> BTreeMap<NodeName, Offers> {
     let run = connections.run;
     let fleet = connections.fleet;
     let sink = &run.sink;
@@ -63,8 +85,5 @@ async fn look(connections: Connections<'_>) -> UpgradeFacts {
             (name.clone(), offers)
         }
     });
-    let offers = join_all(asked).await.into_iter().collect();
-    let encrypted =
-        connections.ask_manager(Engine::encrypted_networks).await.ok().flatten().unwrap_or_default();
-    UpgradeFacts { offers, encrypted }
+    join_all(asked).await.into_iter().collect()
 }

@@ -62,7 +62,8 @@ pub(crate) async fn supply_newcomers(connections: Connections<'_>) -> Vec<Failur
         return failures;
     }
     let Some(manager) = manager::of(connections.run, connections.fleet) else { return failures };
-    let Ok(swarm) = manager.snapshot().await else { return failures };
+    let swarm = connections.run.unread.note("that new members have their images", manager.snapshot().await);
+    let Some(swarm) = swarm else { return failures };
     let needs = needs_of(&swarm, |spec, node| !spec.is_global() && joined.contains(node));
     if let Err(failure) = ensure(connections, &manager, needs).await {
         connections.run.print_failure(&failure);

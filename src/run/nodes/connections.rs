@@ -72,8 +72,16 @@ impl<'a> Connections<'a> {
         join_all(nodes.iter().map(|node| join(ready(node.name.clone()), one(&node.name)))).await
     }
 
+    /// Whether this run may do more on a node than the limited login of `skep serve` allows.
+    pub(crate) fn has_login(&self, node: &NodeName) -> bool {
+        self.run.common.caller != Caller::ServeAlone
+            || self.access.unlimited.contains(node)
+            || self.first_session(node).is_some()
+    }
+
     /// Ends all sessions.
     pub(crate) async fn leave(&self) {
+        self.run.print_unread();
         let later = std::mem::take(&mut *locked(&self.access.later));
         let sessions = later.values().flatten().map(|session| &**session).chain(self.fleet.sessions.values());
         join_all(sessions.map(HostSession::finish)).await;
@@ -86,9 +94,7 @@ impl<'a> Connections<'a> {
     async fn connect(&self, nodes: &[Node]) {
         let is_new = |node: &&Node| {
             let is_lost = |known: &Result<Arc<HostSession>, _>| known.as_ref().is_ok_and(|it| it.is_gone());
-            let has_login =
-                self.run.common.caller != Caller::ServeAlone || self.access.unlimited.contains(&node.name);
-            has_login
+            self.has_login(&node.name)
                 && self.first_session(&node.name).is_none()
                 && !self.fleet.unreachable.contains_key(&node.name)
                 && locked(&self.access.later).get(&node.name).is_none_or(is_lost)

@@ -54,7 +54,14 @@ pub(super) async fn behind(run: &Run<'_>, manager: &Manager) -> Option<Finding> 
     if !is_checkout(run) {
         return None;
     }
-    let id = ledger::read(manager.api()).await.ok()?.commit?.id;
+    let id = match ledger::read(manager.api()).await {
+        Ok(ledger) => ledger.commit?.id,
+        Err(error) => {
+            let message =
+                format!("skep cannot check that your checkout has the last commit of `skep serve`: {error}");
+            return Some(Finding::new(&[], message, "run `git pull`, and use `--trust-inventory`"));
+        }
+    };
     let message =
         format!("your checkout lacks the commit {id:.7}, which `skep serve` has taken from the repository");
     let help = "run `git pull`; to go on with your files, use `--trust-inventory`";

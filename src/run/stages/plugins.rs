@@ -119,9 +119,11 @@ fn taken_out(Connections { run, fleet, .. }: Connections<'_>) -> Vec<(NodeName, 
 
 /// The services and volumes that need a plugin of a node. None if that cannot be read.
 async fn users(connections: Connections<'_>, node: &NodeName, plugin: &str) -> Option<Vec<String>> {
-    let swarm = manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok()?;
+    let manager = manager::of(connections.run, connections.fleet)?;
     let engine = Manager::new(connections.fleet.sessions.get(node)?);
-    let volumes = engine.api().get("list the volumes", "/volumes").await.ok()?;
+    let answers = tokio::try_join!(manager.task_snapshot(), engine.api().get("list the volumes", "/volumes"));
+    let (swarm, volumes) =
+        connections.run.unread.note(&format!("whether {node} needs the plugin {plugin}"), answers)?;
     Some(kept_plugins::users(plugin, &swarm, &volumes).into_iter().map(str::to_owned).collect())
 }
 

@@ -15,13 +15,14 @@ use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_inventory::sharing::served;
+use skep_plan::cluster::Finding;
 use skep_plan::plan::backup::has_target;
 use skep_stack::local_files::data_of;
 use skep_stack::pins;
 use skep_volumes::copies::is_unique;
 use skep_volumes::{Catalog, Repositories, listing};
 
-use super::measure::{Depth, measure};
+use super::measure::{Depth, Measured, measure};
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::options::Caller;
@@ -62,11 +63,17 @@ pub(crate) async fn read(connections: Connections<'_>, history: History) -> Cata
 
 /// The same, with more choices.
 pub(crate) async fn read_for(connections: Connections<'_>, wanted: &Wanted<'_>) -> Catalog {
-    let swarm = async { manager::of(connections.run, connections.fleet)?.task_snapshot().await.ok() };
+    let swarm = async {
+        match manager::of(connections.run, connections.fleet) {
+            Some(manager) => manager.task_snapshot().await,
+            None => Ok(SwarmSnapshot::default()),
+        }
+    };
     let has_engine =
         |node: &NodeName| connections.fleet.hosts.get(node).is_some_and(|host| host.engine().is_some());
     let (catalog, swarm) = join(of_nodes(connections, has_engine, wanted), swarm).await;
-    complete(connections, Catalog { swarm: swarm.unwrap_or_default(), ..catalog }, wanted).await
+    let swarm = connections.run.unread.labels(swarm).unwrap_or_default();
+    complete(connections, Catalog { swarm, ..catalog }, wanted).await
 }
 
 /// The same for a deployment, which may have read no host. It does not wait for nodes that the swarm has given up.
@@ -102,14 +109,9 @@ async fn of_nodes(
         let engine = Manager::new(session);
         let volumes = engine.api().volumes().await.map_err(|error| Fault::new(session.node(), error))?;
         let sizes = if wanted.sizes == Sizes::Yes { engine.api().volume_sizes().await.ok() } else { None };
-        let state = match inventory.backup.is_some() && !hosts.contains_key(session.node()) {
-            true => session
-                .output_of(&format!("test -d {SETTINGS} && cat {}", state_file(0)), 64 << 20)
-                .await
-                .ok(),
-            false => None,
-        };
-        Ok((volumes, sizes, state.and_then(|text| State::parse(&text).ok())))
+        let lacks_facts = inventory.backup.is_some() && !hosts.contains_key(session.node());
+        let state = if lacks_facts { own_state(connections, session).await } else { None };
+        Ok((volumes, sizes, state))
     };
     for (node, answer) in connections.on_nodes(is_asked, ask).await {
         let Ok((mut volumes, sizes, state)) = answer else { continue };
@@ -121,6 +123,18 @@ async fn of_nodes(
     Catalog { ready: catalog.states.keys().cloned().collect(), ..catalog }
 }
 
+/// None if the node has no backups, or cannot say. Its repository is asked then.
+async fn own_state(connections: Connections<'_>, session: &HostSession) -> Option<State> {
+    let file = state_file(0);
+    let read = async {
+        let text = session
+            .output_of(&format!("[ ! -d {SETTINGS} ] || [ ! -e {file} ] || cat {file}"), 64 << 20)
+            .await?;
+        if text.is_empty() { Ok(None) } else { State::parse(&text).map(Some) }
+    };
+    connections.run.unread.note(&format!("which backups {} has", session.node()), read.await)?
+}
+
 /// Adds the states of other nodes, the folders that no container has now, and the sizes of copies.
 async fn complete(connections: Connections<'_>, mut catalog: Catalog, wanted: &Wanted<'_>) -> Catalog {
     if wanted.history == History::Whole {
@@ -128,38 +142,43 @@ async fn complete(connections: Connections<'_>, mut catalog: Catalog, wanted: &W
     }
     let paths: BTreeMap<_, _> =
         catalog.volumes.keys().map(|node| (node.clone(), to_measure(&catalog, node, wanted))).collect();
-    let look = async |session: &HostSession| Ok(measure(session, &paths[session.node()]).await);
-    for (node, measures) in
-        connections.on_nodes(|node| paths.get(node).is_some_and(|paths| !paths.is_empty()), look).await
-    {
-        let Ok(measures) = measures else { continue };
-        for (name, ..) in paths[&node].iter().filter(|(name, ..)| is_folder(name)) {
-            let found = measures.get(&(node.clone(), name.clone()));
-            let is_copied = is_followed(&catalog, name, wanted);
-            let is_new = catalog
-                .states
-                .get(&node)
-                .and_then(|state| state.volumes.get(name))
-                .is_some_and(|entry| entry.is_new);
-            let volumes = catalog.volumes.entry(node.clone()).or_default();
-            let own =
-                volumes.iter().position(|volume| volume.name == *name).map(|place| volumes.remove(place));
-            let is_used = own.as_ref().is_some_and(|own| own.alive().next().is_some());
-            let kind = if found.is_some_and(|found| found.is_remote) {
-                VolumeKind::Elsewhere
-            } else {
-                VolumeKind::Folder
-            };
-            // Users make an empty folder on each node, because the swarm binds only what exists.
-            if is_used
-                || (found.is_some_and(|found| found.files > 0 || is_new) && (is_copied || own.is_some()))
-            {
-                volumes.push(Volume { kind, ..own.unwrap_or_else(|| Volume::folder(name)) });
-            }
+    let ask = async |session: &HostSession| measure(session, &paths[session.node()]).await;
+    let unread = &connections.run.unread;
+    let is_asked = |node: &NodeName| {
+        connections.has_login(node) && paths.get(node).is_some_and(|paths| !paths.is_empty())
+    };
+    for (node, answer) in connections.on_nodes(is_asked, ask).await {
+        let measured = answer.unwrap_or_else(|fault| Measured::failed(&paths[&node], &fault));
+        for (name, fault) in &measured.unread {
+            let message = format!("{name} on {node} cannot be read, and may have your data: {}", fault.cause);
+            let of_disk = || format!("on {node}, `journalctl -k` shows errors of its disks");
+            unread.add(Finding::warning_of(&node, message, fault.help.clone().unwrap_or_else(of_disk)));
         }
-        catalog.measures.extend(measures);
+        for (name, ..) in paths[&node].iter().filter(|(name, ..)| is_folder(name)) {
+            list_folder(&mut catalog, &node, name, &measured, wanted);
+        }
+        catalog.measures.extend(measured.found);
     }
     catalog
+}
+
+/// Keeps a folder among the volumes of a node, or adds it, if it is in use or may have data.
+fn list_folder(catalog: &mut Catalog, node: &NodeName, name: &str, measured: &Measured, wanted: &Wanted<'_>) {
+    let found = measured.found.get(&(node.clone(), name.to_owned()));
+    let entry = catalog.states.get(node).and_then(|state| state.volumes.get(name));
+    let is_new = entry.is_some_and(|entry| entry.is_new);
+    // Users make an empty folder on each node, because the swarm binds only what exists.
+    let may_have_data =
+        measured.unread.contains_key(name) || found.is_some_and(|found| found.files > 0 || is_new);
+    let is_followed = is_followed(catalog, name, wanted);
+    let volumes = catalog.volumes.entry(node.clone()).or_default();
+    let own = volumes.iter().position(|volume| volume.name == name).map(|place| volumes.remove(place));
+    let is_used = own.as_ref().is_some_and(|own| own.alive().next().is_some());
+    let kind =
+        if found.is_some_and(|found| found.is_remote) { VolumeKind::Elsewhere } else { VolumeKind::Folder };
+    if is_used || (may_have_data && (is_followed || own.is_some())) {
+        volumes.push(Volume { kind, ..own.unwrap_or_else(|| Volume::folder(name)) });
+    }
 }
 
 /// Reads all repositories of the target, whatever the inventory names. Other targets may be slow, and are read only for a volume that a node may have lost.

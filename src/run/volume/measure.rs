@@ -1,18 +1,11 @@
-//! Looks at volumes and folders on a node: whether they have files, how many, and how old these are.
+//! Asks a node about volumes and folders: whether they have files, how many, and how old these are.
 
-use skep_agent::backup::folders::is_remote;
-use skep_base::words::shell_word;
+use std::collections::BTreeMap;
+
+use skep_agent::host::Fault;
+use skep_agent::server::measure::{Answer, COMMAND, Contents, Question};
 use skep_exec::fleet::HostSession;
 use skep_volumes::copies::{Measure, Measures};
-
-/// Prints a line for a path: its file system, then its files, their bytes, and the time of the newest. A file server may
-/// hang, and a huge folder is only counted in part.
-const MEASURE: &str = r#"measure() {
-    kind=$(timeout -s KILL 5 stat -f -c %T -- "$1" 2>/dev/null) || { echo; return; }
-    timeout -s KILL 20 find -H "$1" -name '*.skep-*' ! -path "$1" -prune -o -type f -printf '%s %T@\n' $2 2>/dev/null |
-        awk -v kind="$kind" '{ n++; b += $1; if ($2 > t) t = $2 } END { printf "%s %.0f %.0f %.0f\n", kind, n, b, t }'
-}
-"#;
 
 /// How much is read.
 #[derive(Clone, Copy, PartialEq)]
@@ -21,26 +14,48 @@ pub(crate) enum Depth {
     All,
 }
 
-/// `paths` has the name of each volume with its path. Returns nothing for a node that does not answer.
-pub(crate) async fn measure(session: &HostSession, paths: &[(String, String, Depth)]) -> Measures {
-    if paths.is_empty() {
-        return Measures::new();
+/// The answer of a node. A path that is in neither map does not exist.
+pub(crate) struct Measured {
+    pub(crate) found: Measures,
+    /// By the name of the volume. It may have files.
+    pub(crate) unread: BTreeMap<String, Fault>,
+}
+
+impl Measured {
+    /// What is known about these paths of a node that has not answered.
+    pub(crate) fn failed(paths: &[(String, String, Depth)], fault: &Fault) -> Self {
+        let fault = fault.clone().help("`skep status` shows why");
+        Self {
+            found: Measures::new(),
+            unread: paths.iter().map(|(name, ..)| (name.clone(), fault.clone())).collect(),
+        }
     }
-    let call = |(_, path, depth): &(_, String, _)| {
-        format!("measure {} {}\n", shell_word(path), if *depth == Depth::All { "" } else { "-quit" })
-    };
-    let script = paths.iter().map(call).fold(MEASURE.to_owned(), |script, call| script + &call);
-    let printed = session.output_of(&script, 1 << 20).await.unwrap_or_default();
-    let read = |((name, _, depth), line): (&(String, String, Depth), &str)| {
-        let [kind, files, bytes, changed] = Vec::from_iter(line.split(' '))[..] else { return None };
-        let bytes = bytes.parse().ok().filter(|_| *depth == Depth::All);
-        let measure = Measure {
-            bytes,
-            files: files.parse().ok()?,
-            changed: changed.parse().ok()?,
-            is_remote: is_remote(kind),
-        };
-        Some(((session.node().clone(), name.clone()), measure))
-    };
-    paths.iter().zip(String::from_utf8_lossy(&printed).lines()).filter_map(read).collect()
+}
+
+/// `paths` has the name of each volume with its path.
+pub(crate) async fn measure(
+    session: &HostSession,
+    paths: &[(String, String, Depth)],
+) -> Result<Measured, Fault> {
+    let mut measured = Measured { found: Measures::new(), unread: BTreeMap::new() };
+    if paths.is_empty() {
+        return Ok(measured);
+    }
+    let most = |depth| if depth == Depth::All { u64::MAX } else { 1 };
+    let questions: Vec<Question> = paths.iter().map(|(_, path, depth)| (path.into(), most(*depth))).collect();
+    let printed = session.output_of_agent(COMMAND, &serde_json::json!(questions).to_string()).await?;
+    let answers: Vec<Answer> =
+        serde_json::from_str(&printed).map_err(|error| Fault::new(session.node(), error))?;
+    for ((name, _, depth), answer) in paths.iter().zip(answers) {
+        match answer {
+            Ok(Some(Contents { files, bytes, changed, is_remote })) => {
+                let measure =
+                    Measure { bytes: (*depth == Depth::All).then_some(bytes), files, changed, is_remote };
+                measured.found.insert((session.node().clone(), name.clone()), measure);
+            }
+            Ok(None) => {}
+            Err(fault) => drop(measured.unread.insert(name.clone(), fault)),
+        }
+    }
+    Ok(measured)
 }

@@ -51,7 +51,12 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
         flow.look_again().await;
     }
     let Some(via) = flow.view().manager().filter(|_| is_open) else { return true };
-    let plan = restored::plan(&catalog::read(flow.connections(), History::Whole).await, &via);
+    let catalog = catalog::read(flow.connections(), History::Whole).await;
+    // Only a swarm that was not read has no members.
+    if catalog.swarm.members.is_empty() {
+        return false;
+    }
+    let plan = restored::plan(&catalog, &via);
     // The user has agreed to the restore. Without these steps, the services could start with empty volumes.
     plan.is_empty() || execute::unasked(flow, plan).await
 }
@@ -74,13 +79,9 @@ impl OtherStacks {
             return Self::default();
         }
         let Some(manager) = manager::of(run, fleet) else { return Self::default() };
-        let swarm = match manager.task_snapshot().await {
-            Ok(swarm) => swarm,
-            Err(error) => {
-                let note = format!("skep cannot check the stacks that are not in the inventory: {error}");
-                return Self { note: Some(note), pins: None };
-            }
-        };
+        let swarm =
+            run.unread.note("the stacks that are not in the inventory", manager.task_snapshot().await);
+        let Some(swarm) = swarm else { return Self::default() };
         let mut others = Vec::from_iter(renames::outside(&swarm, inventory).into_iter().map(String::from));
         others.retain(|name| inventory.stacks.iter().all(|stack| stack.was.as_ref() != Some(name)));
         Self { note: still_running(connections, &others), pins: pins_of(connections, &swarm, &others).await }

@@ -51,7 +51,7 @@ pub(crate) async fn prepare(connections: Connections<'_>, manager: &Manager) {
     if run.inventory.backup.iter().all(|backup| backup.every.is_empty()) || run.stop.is_asked() {
         return;
     }
-    let Ok(swarm) = manager.snapshot().await else { return };
+    let Some(swarm) = run.unread.note("the nodes that stand by", manager.snapshot().await) else { return };
     for (image, need) in
         needs(&connections, |node| run.choices.includes(node), swarm, Layout::of(run.inventory)).await
     {

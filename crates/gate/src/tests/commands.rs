@@ -39,6 +39,7 @@ const NAMES: [&str; OF_TASKS.len()] = [
     "files",
     "address",
     "projects",
+    "unread",
 ];
 
 /// How a command reaches the nodes.
@@ -343,4 +344,56 @@ fn a_project_is_named_and_awaited_if_its_engine_stops_but_not_in_a_drain() {
     );
     assert_eq!(judged(plan("n2", [Action::PowerOff])), "stops with n2");
     assert_eq!(judged(plan("n3", [Action::PowerOff])), "");
+}
+
+/// The recorded answers without those of one node.
+struct Without(NodeName);
+
+impl Source for Without {
+    async fn task_files(
+        &self,
+        services: &[&str],
+        nodes: &BTreeSet<NodeName>,
+    ) -> BTreeMap<NodeName, TaskFiles> {
+        let mut answers = Recorded(Access::Hosts).task_files(services, nodes).await;
+        answers.remove(&self.0);
+        answers
+    }
+
+    async fn survey(&self, paths: &Paths) -> BTreeMap<NodeName, Survey> {
+        let mut answers = Recorded(Access::Hosts).survey(paths).await;
+        answers.remove(&self.0);
+        answers
+    }
+
+    async fn catalog(&self, departures: BTreeMap<NodeName, Departure>) -> Option<Catalog> {
+        Recorded(Access::Hosts).catalog(departures).await
+    }
+
+    async fn unobtainable(&self, questions: &[ImageQuestion]) -> Obstacles {
+        Recorded(Access::Hosts).unobtainable(questions).await
+    }
+}
+
+#[test]
+fn a_node_that_does_not_answer_costs_no_pin_and_is_named() {
+    fn check(home: &Home, plan: &impl Subject) {
+        let without = |node: &str| {
+            let mut input = GateInput::new(&home.swarm, Home::layout(), home.world.view().hosts);
+            collect(plan, &mut input, &Without(node.into())).now_or_never().unwrap()
+        };
+        let names = |verdict: &Verdict, node| {
+            verdict.warnings.iter().any(|it| it.message.contains(&format!("cannot read {node}")))
+        };
+        let whole = without("none");
+        assert!(!whole.pins.is_empty());
+        for node in ["n2", "n3"] {
+            let verdict = without(node);
+            assert!(whole.pins.iter().all(|pin| verdict.pins.contains(pin)), "{node}");
+            assert!(names(&verdict, node) && !names(&whole, node), "{node}: {:?}", verdict.warnings);
+        }
+    }
+    let home = home();
+    check(&home, &on_n2([set("drain")]));
+    check(&home, &StackChange::restart(&Vec::from_iter(&home.swarm.services), &home.swarm));
 }

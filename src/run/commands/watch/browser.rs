@@ -39,8 +39,10 @@ pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Fai
         page.show(watched.monitor.overview(&judged, Watcher::default(), |_| None), &judged);
         let mut newest = None;
         let ask_registries = async {
-            if let Some((manager, _)) = judged.running.as_ref().filter(|_| images_due <= Instant::now()) {
-                let observed = manager.snapshot().await.unwrap_or_default();
+            if images_due <= Instant::now()
+                && let Some((manager, _)) = &judged.running
+                && let Ok(observed) = manager.snapshot().await
+            {
                 newest = Some(outdated::find(manager, None, &observed).await.digests);
                 images_due = Instant::now() + IMAGES;
             }

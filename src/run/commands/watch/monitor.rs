@@ -177,7 +177,8 @@ impl Monitor {
             measure(session, &Vec::from_iter(own.filter_map(path))).await
         };
         let measures = join_all(sessions.iter().map(one)).await;
-        self.meter.measures.extend(measures.into_iter().flatten());
+        // A copy without a measure counts as one with files.
+        self.meter.measures.extend(measures.into_iter().flatten().flat_map(|measured| measured.found));
     }
 
     /// `earlier` knows when a problem began before this process did.
