@@ -27,6 +27,7 @@ pub mod converge {
     use std::time::Duration;
 
     use serde_json::Value;
+    use skep_docker::Spec;
     use skep_stack::converge as inner;
     pub use skep_stack::converge::*;
 
@@ -38,18 +39,32 @@ pub mod converge {
     pub struct ServiceWatcher {
         /// Whether another service waits for its end.
         pub must_finish: bool,
+        spec: Spec,
         inner: inner::ServiceWatcher,
     }
 
     impl ServiceWatcher {
         /// Watches a service. `spec` is its specification as the engine stored it.
         pub fn new(spec: Value, sent: Sent) -> Self {
-            Self { must_finish: false, inner: inner::ServiceWatcher::new(spec.into(), sent) }
+            Self {
+                must_finish: false,
+                spec: spec.clone().into(),
+                inner: inner::ServiceWatcher::new(spec.into(), sent),
+            }
         }
 
         /// Watches a service that gets new tasks without an update.
         pub fn for_new_tasks(spec: Value) -> Self {
-            Self { must_finish: false, inner: inner::ServiceWatcher::for_new_tasks(spec.into()) }
+            Self {
+                must_finish: false,
+                spec: spec.clone().into(),
+                inner: inner::ServiceWatcher::for_new_tasks(spec.into()),
+            }
+        }
+
+        /// Whether it watches this specification.
+        pub fn is_for(&self, spec: &Spec) -> bool {
+            self.spec == *spec
         }
 
         /// Returns the state of the service. `now` is the time since the wait began.

@@ -2,6 +2,7 @@
 
 mod architecture;
 mod files;
+mod library;
 mod lives;
 mod manual;
 mod raw_json;

@@ -11,6 +11,7 @@ use skep_docker::{Service, read_all};
 use skep_engine::Error;
 use skep_event::Sink;
 use skep_stack::adapters::Observed;
+use skep_stack::pins::Pin;
 
 use super::{Deploy, Manager, Waiting};
 
@@ -23,6 +24,11 @@ impl Manager {
     /// Lists only the services, tasks and nodes.
     pub async fn running(&self) -> Result<Observed, Error> {
         self.task_snapshot().await.map(Observed::from)
+    }
+
+    /// The earlier name of [`Self::add_pins`].
+    pub async fn tie(&self, pins: &[Pin]) -> Result<(), Error> {
+        self.add_pins(pins).await
     }
 
     /// Creates a network, and waits until it has its addresses.
