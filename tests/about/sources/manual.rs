@@ -22,7 +22,7 @@ fn each_link_leads_to_a_file_and_its_heading() {
     let pages = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
     let pages = pages
         .filter(|path| path.extension().is_some_and(|end| end == "md"))
-        .chain(["README.md", "CHANGELOG.md"].map(|page| root().join(page)));
+        .chain(["README.md", "ARCHITECTURE.md", "CHANGELOG.md"].map(|page| root().join(page)));
     let anchor = |line: &str| {
         let title = line.strip_prefix('#')?.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         Some(title.replace(|sign: char| !sign.is_alphanumeric() && !"-_".contains(sign), ""))
