@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 
+use skep_agent::facts::SwarmState;
 use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Progress};
 use skep_base::words::list;
@@ -217,7 +218,11 @@ impl Executor<'_> {
             Err(fault) => return Some(Difference::of_paths(overlay::untried(&fault.cause))),
         };
         let up = names(members.iter().filter(|member| !member.is_down()));
-        let senders = &changed & &up;
+        let mut senders = &changed & &up;
+        // A worker that is still starting has no address to send to, so it is only awaited as a sender.
+        if self.baseline.has_resumed.load(Ordering::Relaxed) {
+            senders.extend(self.in_states(up.clone(), &[SwarmState::Active, SwarmState::Pending]).await);
+        }
         if senders.is_empty() {
             return None;
         }

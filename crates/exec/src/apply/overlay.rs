@@ -60,10 +60,18 @@ impl Executor<'_> {
 
     /// Leaves out the nodes that are locked or have left. The swarm keeps their records for a while.
     pub(super) async fn in_the_swarm(&self, nodes: BTreeSet<NodeName>) -> BTreeSet<NodeName> {
-        let if_active = async |node: NodeName| {
+        self.in_states(nodes, &[SwarmState::Active]).await
+    }
+
+    pub(super) async fn in_states(
+        &self,
+        nodes: BTreeSet<NodeName>,
+        states: &[SwarmState],
+    ) -> BTreeSet<NodeName> {
+        let if_so = async |node: NodeName| {
             let local = ask_engine(self.sessions, &node, Engine::local).await.ok()?;
-            (local.state == SwarmState::Active).then_some(node)
+            states.contains(&local.state).then_some(node)
         };
-        join_all(nodes.into_iter().map(if_active)).await.into_iter().flatten().collect()
+        join_all(nodes.into_iter().map(if_so)).await.into_iter().flatten().collect()
     }
 }
