@@ -16,8 +16,10 @@ pub(super) fn second_address() {
     assert!(!overlay_passes(bench, "n1", "n2"));
     let (_, advice) = up.stdout.split_once("sudo ").unwrap();
     bench.on("n2", advice.split('`').next().unwrap());
-    skep(bench, "status").exits(0).never("sends from");
     assert_eq!(lasting(60, || (!overlay_passes(bench, "n1", "n2")).then_some(())), None);
+    skep(bench, "status").exits(1).prints("run `skep up`, which tries it again");
+    skep(bench, "up").exits(0);
+    skep(bench, "status").exits(0).never("sends from");
 }
 
 pub(super) fn vpn() {
