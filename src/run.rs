@@ -39,7 +39,7 @@ use skep_exec::fleet::{HostSession, Missed, Options, this_computer};
 use skep_inventory::Surroundings;
 use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::revisions::FileState;
-use skep_plan::cluster::{Choices, ClusterView, Host};
+use skep_plan::cluster::{Choices, ClusterView, Finding, Host};
 use skep_plan::plan::undo::PastRun;
 use skep_ssh::Identities;
 use skep_stack::plan::StackPlan;
@@ -338,9 +338,12 @@ impl<'a> Run<'a> {
 
     /// Warns of the failed reads that no plan has named.
     fn print_unread(&self) {
-        for warning in self.unread.take() {
-            self.note(&report::finding(report::Level::Warning, &warning, self.common.printer().stderr()));
-        }
+        self.unread.take().iter().for_each(|warning| self.warn(warning));
+    }
+
+    /// Prints a warning that belongs to no plan.
+    fn warn(&self, warning: &Finding) {
+        self.note(&report::finding(report::Level::Warning, warning, self.common.printer().stderr()));
     }
 
     /// Prints a failure above the live lines.

@@ -81,10 +81,11 @@ impl Stage {
             Stacks => Box::pin(agenda.stacks.plan(connections)).await,
             OtherStacks => Box::pin(services::plan_others(connections)).await,
             Serve => Box::pin(serve_setup::plan(connections)).await,
+            PlacedFiles => Vec::from_iter(agenda.restarts.clone().map(Planned::Foreseen)),
             // The plan of the hosts shows their steps.
             FirstLogin | CopiedCards | Swarm | FloatingAddresses | LastHooks => Vec::new(),
             // These only finish what other stages have begun.
-            Data | EndOfRestore | FirstTasks | LateImages | PlacedFiles => Vec::new(),
+            Data | EndOfRestore | FirstTasks | LateImages => Vec::new(),
         }
     }
 

@@ -23,7 +23,6 @@ use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::{failed_runs, shrunk};
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, Plan, Step};
-use skep_view::report::{Level, finding};
 use skep_volumes::choice::{self, Choice};
 use skep_volumes::moves::{self, Move};
 use skep_volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
@@ -98,7 +97,7 @@ async fn warn_of_shrunk(flow: &mut Workflow<'_>) {
     flow.look_again().await;
     for (node, host) in &flow.fleet.hosts {
         let entries = host.facts.backup.iter().flat_map(|has| &has.state.volumes);
-        entries.filter_map(|(name, entry)| shrunk(node, name, entry)).for_each(|it| warn(flow, &it));
+        entries.filter_map(|(name, entry)| shrunk(node, name, entry)).for_each(|it| flow.run.warn(&it));
     }
 }
 
@@ -115,13 +114,8 @@ fn is_first_backup(step: &Step) -> bool {
 /// Such a backup does not fail its run, because the services run. Call this after the hosts were read again.
 fn warn_of_failed_backups(flow: &Workflow<'_>, nodes: &BTreeSet<NodeName>) {
     for (node, host) in flow.fleet.hosts.iter().filter(|(node, _)| nodes.contains(node)) {
-        host.facts.backup.iter().flat_map(|has| failed_runs(node, has)).for_each(|it| warn(flow, &it));
+        host.facts.backup.iter().flat_map(|has| failed_runs(node, has)).for_each(|it| flow.run.warn(&it));
     }
-}
-
-fn warn(flow: &Workflow<'_>, warning: &Finding) {
-    let printer = flow.run.common.printer();
-    flow.run.reporter.pause(|| printer.note(&finding(Level::Warning, warning, printer.stderr())));
 }
 
 /// Repairs the repositories that are known to be damaged. If none is, or with `--limit`, it reads those of all chosen nodes.

@@ -44,6 +44,8 @@ pub(crate) struct Workflow<'a> {
     pub(crate) has_tried_restart: bool,
     /// The IDs of the tasks whose placed files the run has changed.
     pub(crate) stale_tasks: BTreeSet<String>,
+    /// The same for the containers of projects, each with its node.
+    pub(crate) stale_containers: BTreeMap<String, NodeName>,
     /// Why no further plan is executed.
     pub(crate) halt: Option<Halt>,
     pub(crate) access: Access,
@@ -68,6 +70,7 @@ impl<'a> Workflow<'a> {
             checked: BTreeMap::new(),
             has_tried_restart: false,
             stale_tasks: BTreeSet::new(),
+            stale_containers: BTreeMap::new(),
             halt: None,
             access: Access::default(),
         }

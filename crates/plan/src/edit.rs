@@ -22,6 +22,8 @@ pub struct Touched {
     pub following: BTreeSet<NodeName>,
     /// Those with changes that the user has not asked this command for.
     waiting: Vec<NodeName>,
+    /// See [`carried_along`].
+    pub carried_along: Option<Finding>,
 }
 
 impl Touched {
@@ -34,7 +36,7 @@ impl Touched {
         let left = Vec::from_iter(work(&whole).filter(|(_, step)| !has(&limited, step)));
         // One step may do both, such as that for a folder with a list of the nodes and a file that the user has edited.
         let may_be_older = |(phase, step): &(PhaseName, &Step)| {
-            is_of_swarm(*phase) || work(&earlier).any(|(own, old)| own == *phase && old.node == step.node)
+            is_of_swarm(*phase) || has_work(&earlier, *phase, &step.node)
         };
         let has_other_work = |node: &NodeName| {
             let mut errors = whole.refusals.iter().chain(&whole.problems);
@@ -46,7 +48,11 @@ impl Touched {
         following.retain(|node| !view.choices.includes(node));
         let waiting = Vec::from_iter(following.iter().filter(|node| has_other_work(node)).cloned());
         following.retain(|node| !waiting.contains(node));
-        Self { following, waiting }
+        Self {
+            following,
+            waiting,
+            carried_along: carried_along(&limited, &earlier, |node| view.choices.includes(node)),
+        }
     }
 
     /// None if all of them follow.
@@ -58,6 +64,28 @@ impl Touched {
             format!("this also needs changes on {}, where other changes are pending", list(&self.waiting));
         Some(Finding::warning(message).remedy("after this run: `skep up`"))
     }
+}
+
+/// The warning if the plan of a node command brings other pending changes to nodes that it does not name. Their firewall,
+/// their floating addresses and their backups must know all nodes, and skep writes each as a whole.
+pub fn carried_along(plan: &Plan, earlier: &Plan, is_named: impl Fn(&NodeName) -> bool) -> Option<Finding> {
+    let mixed = work(plan).filter(|(phase, step)| {
+        let is_written_whole = matches!(phase, PhaseName::Firewall | PhaseName::Floating | PhaseName::Backup);
+        is_written_whole && !is_named(&step.node) && has_work(earlier, *phase, &step.node)
+    });
+    let (sections, nodes): (BTreeSet<_>, BTreeSet<_>) =
+        mixed.map(|(phase, step)| (format!("`{phase}`"), &step.node)).unzip();
+    if nodes.is_empty() {
+        return None;
+    }
+    let sections = list(&Vec::from_iter(sections));
+    let message =
+        format!("this also applies the pending changes of {sections} on {}", list(&Vec::from_iter(nodes)));
+    Some(Finding::warning(message).remedy("to see them first, stop here and run `skep plan -v`"))
+}
+
+fn has_work(plan: &Plan, phase: PhaseName, node: &NodeName) -> bool {
+    work(plan).any(|(own, step)| own == phase && step.node == *node)
 }
 
 /// Whether any node, also outside the limit, lacks a change of its files.

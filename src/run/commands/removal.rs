@@ -7,9 +7,9 @@ use skep_event::{Command, Event};
 use skep_inventory::edit::remove_node;
 use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::{ClusterView, Finding, join};
-use skep_plan::edit::Touched;
+use skep_plan::edit::{Touched, carried_along};
 use skep_plan::plan::swarm::removal::{self, LabelsAfter};
-use skep_plan::plan::{Plan, backup, desire, firewall, floating, purge};
+use skep_plan::plan::{Plan, backup, desire, firewall, floating, make, purge};
 
 use crate::run::Run;
 use crate::run::driver::{self, Agenda};
@@ -86,7 +86,10 @@ async fn let_others_follow<'a>(flow: &mut Workflow<'a>, limited: &'a Common, aft
     flow.run.file = history::file_state(&limited.inventory);
     flow.fleet.history.file.clone_from(&flow.run.file);
     flow.look_again().await;
-    if Touched::by_edit(&flow.view(), before) != Touched::default() {
+    let touched = Touched::by_edit(&flow.view(), before);
+    if touched.following.is_empty() {
+        touched.warning().iter().for_each(|warning| flow.run.warn(warning));
+    } else {
         let halt = driver::apply(flow, &mut Agenda::default()).await;
         if halt.is_some() || !flow.is_well() || !flow.findings.is_empty() {
             // The nodes have left, so this is no refusal, and `skep up` does the rest.
@@ -178,6 +181,7 @@ impl Removal<'_> {
             plan.phases.extend(part.phases);
             plan.warnings.extend(part.warnings);
         }
+        plan.warn(carried_along(&plan, &make(view), |node| nodes.contains(node)));
         plan
     }
 

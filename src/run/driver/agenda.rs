@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use skep_event::Command;
+use skep_event::part::Part;
 use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::Choices;
 use skep_plan::plan::{Phase, Step};
 
 use super::outcome::Outcomes;
@@ -22,6 +24,8 @@ pub(in crate::run) struct Agenda {
     /// The nodes that are within the limit only while the hosts are changed and verified. Their work in later stages need
     /// not follow from the edit.
     pub(in crate::run) followers: BTreeSet<NodeName>,
+    /// The restarts that their changed files will cause.
+    pub(in crate::run) restarts: Option<Part>,
     pub(in crate::run) last_hooks: Vec<Phase<Vec<Step>>>,
     /// Whether a new member has not got the image of a global service.
     pub(in crate::run) lacks_images: bool,
@@ -41,5 +45,13 @@ impl Agenda {
             stacks.check_for_serve(inventory)?;
         }
         Ok(Self { stacks, ..Self::default() })
+    }
+
+    pub(in crate::run) fn include_followers(&self, choices: &mut Choices) {
+        choices.limit = choices.limit.as_ref().map(|limit| limit | &self.followers);
+    }
+
+    pub(in crate::run) fn exclude_followers(&self, choices: &mut Choices) {
+        choices.limit = choices.limit.as_ref().map(|limit| limit - &self.followers);
     }
 }

@@ -9,7 +9,7 @@ use skep_plan::edit::Touched;
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::{self, Plan};
 
-use super::{Stage, floating, last_hooks, serve_setup, taken_out};
+use super::{Stage, floating, last_hooks, placed, serve_setup, taken_out};
 use crate::run::checks::joined;
 use crate::run::commands::backup;
 use crate::run::console::ask;
@@ -31,29 +31,43 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outco
     flow.run.choices.reboot |= may_reboot(flow);
     let agreed = may_format(flow.connections());
     flow.run.choices.format.extend(agreed);
-    let warning = add_followers(flow, agenda);
-    converge(flow, agenda, warning).await
+    let warnings = add_followers(flow, agenda);
+    converge(flow, agenda, warnings).await
 }
 
-/// Widens the limit of a node command to the nodes that only its edit changes. Returns the warning about the others.
-fn add_followers(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Option<Finding> {
-    let touched = Touched::by_edit(&flow.view(), flow.run.before?);
-    flow.run.choices.limit.as_mut()?.extend(touched.following.clone());
+/// Widens the limit of a node command to the nodes that only its edit changes. Returns the warnings about the others.
+fn add_followers(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Vec<Finding> {
+    let Some(before) = flow.run.before else { return Vec::new() };
+    let touched = Touched::by_edit(&flow.view(), before);
     agenda.followers.clone_from(&touched.following);
-    let warning = touched.warning()?;
-    // `skep serve` must not learn that all hosts have the edit.
-    flow.run.before = None;
-    Some(warning)
+    agenda.include_followers(&mut flow.run.choices);
+    let waiting = touched.warning();
+    if waiting.is_some() {
+        // `skep serve` must not learn that all hosts have the edit.
+        flow.run.before = None;
+    }
+    waiting.into_iter().chain(touched.carried_along).collect()
+}
+
+/// Plans the later stages for the question, with the limit that they will have.
+async fn foresee(flow: &mut Workflow<'_>, agenda: &mut Agenda, plan: &Plan) {
+    // In other runs, the deployment restarts the services whose files change.
+    if !agenda.followers.is_empty() {
+        agenda.restarts = Box::pin(placed::foreseen_restarts(flow, plan)).await;
+    }
+    agenda.exclude_followers(&mut flow.run.choices);
+    outlook::foresee(flow.connections(), agenda, Stage::Hosts).await;
+    agenda.include_followers(&mut flow.run.choices);
 }
 
 /// Plans, asks and applies, until nothing more can be planned.
-async fn converge(flow: &mut Workflow<'_>, agenda: &mut Agenda, warning: Option<Finding>) -> Outcome {
+async fn converge(flow: &mut Workflow<'_>, agenda: &mut Agenda, warnings: Vec<Finding>) -> Outcome {
     let mut plan = settle::plan_at_rest(flow).await;
     if !plan.is_empty() && !flow.run.choices.hosts_only {
         plan.warn(serve_setup::missing_programs(flow.connections()).await);
     }
     plan.warn(taken_out::warnings(flow.connections()).await);
-    plan.warn(warning);
+    plan.warn(warnings);
     loop {
         let done = match Box::pin(carry_out(flow, agenda, plan)).await {
             Ok(done) => done,
@@ -69,7 +83,7 @@ async fn carry_out(flow: &mut Workflow<'_>, agenda: &mut Agenda, mut plan: Plan)
     Box::pin(floating::check(flow.connections(), &agenda.stacks, &mut plan)).await;
     let decision = gate::for_hosts(flow.connections(), plan).await;
     if !decision.plan().is_empty() && decision.plan().refusals.is_empty() {
-        outlook::foresee(flow.connections(), agenda, Stage::Hosts).await;
+        foresee(flow, agenda, decision.plan()).await;
     }
     let mut plan = flow.agree(DO_THIS, decision).ok_or(Outcome::Open)?;
     if keeps_inventory(flow.connections(), &plan) {

@@ -2,6 +2,8 @@
 //!
 //! A deployment does that too, but it knows only the files of this computer, and not every run has one.
 
+mod projects;
+
 use std::collections::BTreeSet;
 
 use skep_agent::resource::{Change, tree};
@@ -33,6 +35,7 @@ pub(crate) async fn note_stale(flow: &mut Workflow<'_>, plan: &Plan) {
     if changes.is_empty() || flow.run.common.caller != Caller::User {
         return;
     }
+    flow.stale_containers.extend(projects::stale(flow.connections(), &changes).await);
     let Some((_, swarm)) = read_swarm(flow).await else { return };
     flow.stale_tasks.extend(changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)));
 }
@@ -73,6 +76,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
 
 /// Restarts the services that still have such a task. If that is not done, the run names them, because the next one may not know.
 pub(crate) async fn restart_stale(flow: &mut Workflow<'_>, halt: Option<Halt>) {
+    Box::pin(projects::restart(flow, halt)).await;
     let stale = std::mem::take(&mut flow.stale_tasks);
     if stale.is_empty() {
         return;
@@ -85,7 +89,7 @@ pub(crate) async fn restart_stale(flow: &mut Workflow<'_>, halt: Option<Halt>) {
     // After a deployment that has failed or was declined, the new files may not fit the old service.
     if halt.is_none() {
         let connections = flow.connections();
-        let decision = plan_restarts(flow, &manager, &swarm, &services).await;
+        let decision = plan_restarts(flow, &manager, &swarm, &services, on_nodes(flow)).await;
         let replace = async |executor: &StackExecutor<'_>| executor.replace(None).await;
         if let Some(change) = flow.agree_on_services("Restart this with its changed files?", decision)
             && execute::with_images(connections, &manager, &change, START_LIMIT, replace).await
@@ -93,7 +97,7 @@ pub(crate) async fn restart_stale(flow: &mut Workflow<'_>, halt: Option<Halt>) {
             return;
         }
     }
-    flow.differences.extend(services.into_iter().map(|service| not_restarted(service).into()));
+    flow.differences.extend(services.into_iter().map(|service| not_restarted(service.name()).into()));
 }
 
 /// The restarts that will follow a plan, so that its question can be about them too.
@@ -110,7 +114,10 @@ pub(crate) async fn foreseen_restarts(flow: &Workflow<'_>, plan: &Plan) -> Optio
     if services.is_empty() {
         return None;
     }
-    Some(plan_restarts(flow, &manager, &swarm, &services).await.plan().planned.shown.clone().into())
+    // The nodes that follow a node command have yet to get their files.
+    let files =
+        if flow.run.before.is_some() { OnNodes::Current(&flow.run.inventory.files) } else { on_nodes(flow) };
+    Some(plan_restarts(flow, &manager, &swarm, &services, files).await.plan().planned.shown.clone().into())
 }
 
 fn services_with<'s>(tasks: &BTreeSet<String>, swarm: &'s SwarmSnapshot) -> Vec<&'s Service> {
@@ -125,8 +132,8 @@ async fn plan_restarts(
     manager: &Manager,
     swarm: &SwarmSnapshot,
     services: &[&Service],
+    files: OnNodes<'_>,
 ) -> Decision<StackChange> {
-    let files = on_nodes(flow);
     let next = services.iter().map(|service| (*service, restarted(service.spec(), files)));
     let change = StackChange::replace(next, swarm);
     gate::for_services(flow.connections(), manager, swarm, &change, Origin::Swarm).await
@@ -142,8 +149,7 @@ fn on_nodes<'f>(flow: &'f Workflow<'_>) -> OnNodes<'f> {
     OnNodes::Other
 }
 
-fn not_restarted(service: &Service) -> Finding {
-    let name = service.name();
+fn not_restarted(name: &str) -> Finding {
     let help = format!("if these files are right, run `skep stack restart {name}`");
     Finding::of_service(name, "its placed files have changed, and it does not run with the new ones", help)
 }

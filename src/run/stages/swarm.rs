@@ -28,9 +28,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outco
         return Outcome::Open;
     }
     let is_whole = settle::verify(flow, differences).await;
-    if let Some(limit) = &mut flow.run.choices.limit {
-        limit.retain(|node| !agenda.followers.contains(node));
-    }
+    agenda.exclude_followers(&mut flow.run.choices);
     flow.run.remember(&flow.fleet, flow.run.inventory, flow.run.file.as_ref()).await;
     if !flow.is_well() {
         return Outcome::Open;
