@@ -92,7 +92,7 @@ async fn let_others_follow<'a>(flow: &mut Workflow<'a>, limited: &'a Common, aft
     } else {
         let halt = driver::apply(flow, &mut Agenda::default()).await;
         if halt.is_some() || !flow.is_well() || !flow.findings.is_empty() {
-            // The nodes have left, so this is no refusal, and `skep up` does the rest.
+            // The nodes have left, so this is not a refusal, and `skep up` does the rest.
             flow.halt = Some(Halt::Failed);
             flow.run.command = Command::Up;
             flow.run.words.clear();
