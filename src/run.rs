@@ -44,6 +44,7 @@ use skep_plan::plan::undo::PastRun;
 use skep_ssh::Identities;
 use skep_stack::plan::StackPlan;
 use skep_view::report::{self, Cue};
+use skep_wait::progress::Listener;
 use tokio::task::JoinSet;
 
 pub(crate) use nodes::fleet::{Fleet, Unobserved};
@@ -90,6 +91,8 @@ pub(crate) struct Run<'a> {
     owner: LockOwner,
     /// Tells the reporter the time while the run exists.
     _clock: JoinSet<()>,
+    /// Prints the lines of long waits, in a run that may change something.
+    _waits: Option<Listener>,
 }
 
 impl<'a> Run<'a> {
@@ -185,6 +188,10 @@ impl<'a> Run<'a> {
             None => SharedReporter::new(report::reporter(&printer)),
         };
         reporter.cue(Cue::Accept(inventory.swarm.accepted.clone()));
+        let waits = journal.is_some().then(|| {
+            let reporter = reporter.clone();
+            Listener::new(move |line| _ = reporter.pause(|| printer.note(&line)))
+        });
         let shown = reporter.clone();
         let sink: Sink = Arc::new(move |event| {
             if let Some(journal) = &journal {
@@ -202,6 +209,7 @@ impl<'a> Run<'a> {
             inventory,
             choices,
             _clock: reporter.count_seconds(),
+            _waits: waits,
             reporter,
             sink,
             stop,

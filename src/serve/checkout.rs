@@ -12,6 +12,7 @@ use nix::fcntl::{Flock, FlockArg};
 use skep_base::atomic;
 use skep_base::words::small_size;
 use skep_inventory::serve::GitRepository;
+use skep_wait::Wait;
 
 use super::{RUNTIME, git};
 use crate::run::failure::Failure;
@@ -172,11 +173,15 @@ fn remove(tree: &Path) {
 
 async fn lock() -> Result<Flock<File>, Failure> {
     let path = Path::new(RUNTIME).join("repository.lock");
+    let mut wait = Wait::new("another fetch of the repository", Duration::from_secs(3600));
     loop {
         let file = File::create(&path).map_err(|error| cannot(&path, &error))?;
         match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
             Ok(lock) => return Ok(lock),
-            Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
+            Err(_) if wait.goes_on().await => {}
+            Err(_) => {
+                return Err(Failure::failed("another fetch of the repository has not ended within an hour"));
+            }
         }
     }
 }

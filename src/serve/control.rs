@@ -12,6 +12,7 @@ use skep_inventory::serve::ServePolicy;
 use skep_plan::plan::serve::NOTIFY_FILE;
 use skep_plan::plan::serve::{SETTINGS_FOLDER, with_places};
 use skep_view::notify::Delivery;
+use skep_wait::Wait;
 
 use super::daemon::{LAST_LOOKS, LastLooks};
 use super::journal::{self, JournalLine};
@@ -57,10 +58,8 @@ pub(crate) async fn look_now(session: &HostSession) -> Result<LastLooks, Fault> 
     let before = instance(session).await?;
     let stopped = || stopped(session);
     session.output_of(&signal("USR1"), MOST_PRINTED).await.map_err(|_| stopped())?;
-    let mut pause = Duration::from_millis(200);
-    loop {
-        tokio::time::sleep(pause).await;
-        pause = pause.mul_f32(1.2).min(Duration::from_secs(2));
+    let mut wait = Wait::new("the poll to end", Duration::from_secs(6 * 3600)).shown_by_caller();
+    while wait.goes_on().await {
         let now = instance(session).await?;
         if !now.runs || (now.last.any.is_none() && before.last.any.is_some()) {
             return Err(stopped());
@@ -69,6 +68,7 @@ pub(crate) async fn look_now(session: &HostSession) -> Result<LastLooks, Fault> 
             return Ok(now.last);
         }
     }
+    Err(Fault::new(session.node(), "its poll has not ended within six hours").help("see `skep serve log`"))
 }
 
 /// Asks a [`Question`](super::reconcile::Question) as the user of the unit. Returns the exit code and the output.

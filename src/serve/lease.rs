@@ -8,6 +8,7 @@ use skep_exec::apply::ledger;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
 use skep_stack::ledger::Ledger;
+use skep_wait::Wait;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::run::failure::Failure;
@@ -45,6 +46,7 @@ pub(super) async fn release(node: &NodeName) {
 /// Returns a time at which the lease was not taken yet.
 async fn take(api: &Api, node: &NodeName) -> Result<Instant, Failure> {
     let (first, since) = (ledger::read(api).await?.lease, Instant::now());
+    let mut wait = Wait::new("the lease to run out", 4 * TAKE_OVER).every(Duration::from_secs(1));
     loop {
         let asked = Instant::now();
         let is_over = asked - since > TAKE_OVER;
@@ -57,10 +59,8 @@ async fn take(api: &Api, node: &NodeName) -> Result<Instant, Failure> {
         });
         match other.await? {
             None => return Ok(asked),
-            Some(other) if Some(&other) != first.as_ref() => {
-                return Err(Failure::failed(format!("{} is deploying", other.0)));
-            }
-            Some(_) => sleep(Duration::from_secs(1)).await,
+            Some(other) if Some(&other) == first.as_ref() && wait.goes_on().await => {}
+            Some(other) => return Err(Failure::failed(format!("{} is deploying", other.0))),
         }
     }
 }

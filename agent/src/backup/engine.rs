@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use skep_docker::{Container, Exec, Info, Member, id, request};
+use skep_wait::Wait;
 
 use super::files::remove_all;
 use super::volume::Volume;
@@ -102,15 +103,13 @@ impl LocalEngine<'_> {
         let id = id(&made);
         let output =
             self.send(&format!("POST /exec/{id}/start"), &request::start_exec(true).to_string(), LONG)?;
-        let mut code = None;
-        for _ in 0..100 {
-            let state = self.get(&format!("/exec/{id}/json"))?;
-            code = Exec(&state).exit_code();
-            if code.is_some() {
-                break;
+        let wait = Wait::new("the exit code", Duration::from_secs(15));
+        let code = loop {
+            let code = Exec(&self.get(&format!("/exec/{id}/json"))?).exit_code();
+            if code.is_some() || !wait.goes_on_blocking() {
+                break code;
             }
-            std::thread::sleep(Duration::from_millis(100));
-        }
+        };
         let cause = match code {
             Some(0) => return Ok(()),
             Some(code) => {

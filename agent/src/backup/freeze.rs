@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::Duration;
 
+use skep_wait::Wait;
+
 use super::engine::LocalEngine;
 use super::places::JOBS;
 use super::volume::Volume;
@@ -57,10 +59,10 @@ pub(super) fn thaw_leftovers(engine: LocalEngine<'_>) -> Result<(), Fault> {
     lists.into_iter().try_for_each(|list| thaw(engine, &engine.0.path(list)))
 }
 
-/// Tries for a minute, until the engine reports none of the containers as frozen.
+/// Tries until the engine reports none of the containers as frozen.
 fn thaw(engine: LocalEngine<'_>, list: &Path) -> Result<(), Fault> {
     let Ok(ids) = fs::read_to_string(list) else { return Ok(()) };
-    let mut tries = 0..60;
+    let wait = Wait::new("the containers to thaw", Duration::from_secs(60)).every(Duration::from_secs(1));
     loop {
         // The engine refuses containers that are not frozen, or are gone.
         ids.lines().for_each(|id| drop(engine.turn("unpause", id)));
@@ -69,10 +71,9 @@ fn thaw(engine: LocalEngine<'_>, list: &Path) -> Result<(), Fault> {
             Ok(_) => "they stay frozen".to_owned(),
             Err(fault) => fault.cause,
         };
-        if tries.next().is_none() {
+        if !wait.goes_on_blocking() {
             return Err(Fault::new("the frozen containers", cause).help("run `docker unpause` for them"));
         }
-        sleep(Duration::from_secs(1));
     }
     let _ = fs::remove_file(list);
     Ok(())

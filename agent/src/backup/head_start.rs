@@ -12,6 +12,7 @@ use std::time::Duration;
 use nix::fcntl::OFlag;
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
+use skep_wait::Wait;
 
 use super::Snapshot;
 use crate::host::Fault;
@@ -27,8 +28,8 @@ pub(super) fn run<F>(
     thread::scope(|scope| {
         let restic = scope.spawn(copy);
         let mut writer = None;
-        while writer.is_none() && !restic.is_finished() {
-            thread::sleep(Duration::from_millis(10));
+        let wait = Wait::new("restic to read its pipe", super::restic::LONG).every(Duration::from_millis(10));
+        while writer.is_none() && !restic.is_finished() && wait.goes_on_blocking() {
             // This fails until the pipe has a reader.
             writer = File::options().write(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(pipe).ok();
         }

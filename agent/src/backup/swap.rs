@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use skep_wait::Wait;
 
 use super::disk::check_writable;
 use super::engine::LocalEngine;
@@ -234,12 +235,12 @@ pub(super) fn take_out_of_use(engine: LocalEngine<'_>, name: &str) -> Result<Opt
 
 /// A task counts as ended while its container still stops, so only the engine can say this.
 pub(super) fn await_stop(engine: LocalEngine<'_>, names: &[String]) -> Result<(), Fault> {
-    let begun = Instant::now();
+    let wait = Wait::new("the containers to stop", STOP_LIMIT);
     loop {
         match engine.volumes()?.iter().find(|one| names.contains(&one.name) && one.alive().next().is_some()) {
             None => return Ok(()),
-            Some(volume) if begun.elapsed() > STOP_LIMIT => return Err(in_use(&volume.name)),
-            Some(_) => sleep(Duration::from_millis(200)),
+            Some(_) if wait.goes_on_blocking() => {}
+            Some(volume) => return Err(in_use(&volume.name)),
         }
     }
 }

@@ -5,8 +5,9 @@ use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+
+use skep_wait::Wait;
 
 use crate::host::{Host, systemd, text};
 
@@ -40,13 +41,13 @@ pub(crate) fn find(host: &Host) -> Option<Process> {
 /// Whether an engine that does not answer has ended. Its connections close a moment before its process is gone.
 pub(crate) fn has_ended(host: &Host, engine: &Process) -> bool {
     let proc = host.path("/proc");
-    (0..10).any(|_| {
-        let runs = Name::of(&proc, engine.pid).is_some_and(|name| name.is(ENGINE));
-        if runs {
-            thread::sleep(Duration::from_millis(50));
+    let wait = Wait::new("the engine to end", Duration::from_millis(500)).every(Duration::from_millis(50));
+    while Name::of(&proc, engine.pid).is_some_and(|name| name.is(ENGINE)) {
+        if !wait.goes_on_blocking() {
+            return false;
         }
-        !runs
-    })
+    }
+    true
 }
 
 /// When a process started, in milliseconds since 1970. None if that is not known.

@@ -4,8 +4,9 @@
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::thread;
 use std::time::Duration;
+
+use skep_wait::Wait;
 
 use super::Streams;
 use crate::host::engine_data::containerd_root;
@@ -47,10 +48,13 @@ pub(super) fn run(words: &[&str]) -> io::Result<()> {
 fn owner(host: &Host, address: Ipv4Addr) -> Option<String> {
     host.run("ip", &["neighbour", "flush", "to", &address.to_string()]).ok()?;
     UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?.send_to(b"\n", (address, 9)).ok()?;
-    (0..8).find_map(|_| {
-        thread::sleep(Duration::from_millis(200));
-        neighbour(&text(host, "/proc/net/arp"), address)
-    })
+    let wait = Wait::new("an answer by ARP", Duration::from_millis(1600));
+    while wait.goes_on_blocking() {
+        if let Some(owner) = neighbour(&text(host, "/proc/net/arp"), address) {
+            return Some(owner);
+        }
+    }
+    None
 }
 
 /// An entry without flags has had no answer.

@@ -10,11 +10,11 @@ use std::io::{self, Read, Seek};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::process;
-use std::thread;
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
+use skep_wait::Wait;
 
 use super::eviction;
 use crate::wire::{Claim, Holder, LockOwner, SILENCE_S};
@@ -155,14 +155,18 @@ impl Lock {
 
 /// Reads who holds the lock. A new file is empty for a moment, and a read can meet a write, so a few attempts are made.
 fn holder(mut file: File) -> LockOwner {
-    for _ in 0..10 {
+    let wait =
+        Wait::new("the owner of the lock", Duration::from_millis(100)).every(Duration::from_millis(10));
+    loop {
         if let Some(mut owner) = read(&mut file) {
             if let Some(holder) = &mut owner.holder {
                 holder.silent = uptime().saturating_sub(holder.heard);
             }
             return owner;
         }
-        thread::sleep(Duration::from_millis(10));
+        if !wait.goes_on_blocking() {
+            break;
+        }
     }
     let unknown = || "unknown".to_owned();
     LockOwner { who: unknown(), host: unknown(), reason: unknown(), ..LockOwner::default() }
@@ -230,7 +234,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("lock");
         let mut lock = ours(&path, "first", Claim::Free);
-        let writer = thread::spawn(move || {
+        let writer = std::thread::spawn(move || {
             for length in 0..2000 {
                 lock.step(Some("x".repeat(length % 50))).expect("the file can be written");
             }
@@ -248,7 +252,7 @@ mod tests {
         // The child of another test may have the file open for a moment, and other locks change the kernel's list.
         let becomes = |wanted: Option<&str>| {
             (0..500).any(|_| {
-                thread::sleep(Duration::from_millis(20));
+                std::thread::sleep(Duration::from_millis(20));
                 run(&path).as_deref() == wanted
             })
         };

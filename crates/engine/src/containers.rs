@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use skep_docker::{Container, Service, StoredImage, request};
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::{Api, Error, query};
 
@@ -65,28 +65,24 @@ impl Api {
     pub async fn revive(&self, id: &str, policy: &str) -> Result<(), Error> {
         self.set_restart_policy(id, policy).await?;
         // An engine removes an overlay network some moments after its last task, also if a container is joining it.
-        for _ in 0..10 {
+        let mut wait =
+            Wait::new("the network of a container", Duration::from_secs(20)).every(Duration::from_secs(1));
+        loop {
             match self.turn("start a container", id, "start").await {
                 Err(Error::Refused { message, .. })
-                    if message.contains("network") && message.contains("not found") =>
-                {
-                    sleep(Duration::from_secs(1)).await;
-                }
+                    if message.contains("network")
+                        && message.contains("not found")
+                        && wait.goes_on().await => {}
                 other => return other,
             }
         }
-        self.turn("start a container", id, "start").await
     }
 
     /// Waits until these containers are healthy or unhealthy, but no longer than a minute.
     pub async fn await_health(&self, ids: &[&str]) -> Result<(), Error> {
         let is_starting = |one: &Container| ids.contains(&one.id()) && one.awaits_health();
-        for _ in 0..240 {
-            if !self.all_containers().await?.iter().any(is_starting) {
-                break;
-            }
-            sleep(Duration::from_millis(250)).await;
-        }
+        let mut wait = Wait::new("containers to become healthy", Duration::from_secs(60));
+        while self.all_containers().await?.iter().any(is_starting) && wait.goes_on().await {}
         Ok(())
     }
 

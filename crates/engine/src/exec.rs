@@ -5,6 +5,7 @@ use std::time::Duration;
 use hyper_util::rt::TokioIo;
 use serde_json::json;
 use skep_docker::{Exec, request};
+use skep_wait::Wait;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{Api, Error};
@@ -43,14 +44,16 @@ impl Api {
     /// # Errors
     /// If the engine does not answer, or the command still runs.
     pub async fn exit_code(&self, id: &str) -> Result<u8, Error> {
-        for _ in 0..50 {
+        let mut wait = Wait::new("the exit code", Duration::from_secs(8));
+        loop {
             let state = self.get(DOING, &format!("/exec/{id}/json")).await?;
             if let Some(code) = Exec(&state).exit_code() {
                 return Ok(code.try_into().unwrap_or(u8::MAX));
             }
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            if !wait.goes_on().await {
+                return Err(Error::answer(DOING, "the output has ended, but the command still runs"));
+            }
         }
-        Err(Error::answer(DOING, "the output has ended, but the command still runs"))
     }
 }
 

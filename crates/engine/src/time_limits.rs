@@ -4,7 +4,8 @@ use std::future::Future;
 use std::time::Duration;
 
 use skep_plan::cluster::waits;
-use tokio::time::{Instant, sleep, timeout};
+use skep_wait::Wait;
+use tokio::time::{Instant, timeout};
 
 use super::Error;
 use super::error::redact;
@@ -22,8 +23,7 @@ pub struct TimeLimits {
     pub settle: Duration,
     /// For the tasks of a node to end; Docker gives each 10 s unless its service says otherwise.
     pub drain: Duration,
-    /// The longest pause between two looks. Most waits are short, so the first pause is a tenth of this, and each
-    /// further pause is twice as long as the one before.
+    /// The longest pause between two looks. Most waits are short, so the first pause is a tenth of this.
     pub pause: Duration,
 }
 
@@ -95,8 +95,8 @@ impl TimeLimits {
         look: impl AsyncFn() -> Result<Option<T>, Error>,
         passes: impl Fn(&Error) -> bool,
     ) -> Result<T, Error> {
-        let deadline = Instant::now() + limit;
-        let mut pause = self.pause / 10;
+        let mut wait =
+            Wait::new(format!("the engine to {doing}"), limit).pausing(self.pause / 10, self.pause);
         loop {
             let last = match look().await {
                 Ok(Some(seen)) => return Ok(seen),
@@ -104,11 +104,9 @@ impl TimeLimits {
                 Err(error) if passes(&error) => error,
                 Err(error) => return Err(error),
             };
-            if Instant::now() + pause > deadline {
+            if !wait.goes_on().await {
                 return Err(last);
             }
-            sleep(pause).await;
-            pause = self.pause.min(pause * 2);
         }
     }
 }

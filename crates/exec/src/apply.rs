@@ -55,6 +55,7 @@ use skep_gate::{Allowed, Difference, HandOver, Promises, Verdict};
 use skep_inventory::model::{Inventory, NodeName, When};
 use skep_plan::plan::swarm::SwarmReceipt;
 use skep_plan::plan::{Action, Exclusion, Phase, PhaseName, Plan, Step, Turn};
+use skep_wait::progress;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tracing::Instrument;
 
@@ -279,7 +280,8 @@ impl Executor<'_> {
         let result = match held_back {
             Some(fault) => Err(fault),
             None => {
-                self.hand_over_and_act(step)
+                let report = self.reporter(&node);
+                progress::of_step(move |line| report(Progress::text(line)), self.hand_over_and_act(step))
                     .instrument(tracing::debug_span!("step", node = %node, title))
                     .await
             }
@@ -340,7 +342,7 @@ impl Executor<'_> {
     }
 
     /// Sends the progress of a node's step as events.
-    fn reporter(&self, node: &NodeName) -> impl Fn(Progress) + Send + 'static {
+    fn reporter(&self, node: &NodeName) -> impl Fn(Progress) + Send + Sync + use<> {
         let (sink, node) = (Sink::clone(self.sink), node.clone());
         move |progress| sink(Event::StepProgress { node: node.clone(), progress })
     }

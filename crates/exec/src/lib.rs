@@ -7,3 +7,4 @@ pub mod content;
 pub mod download;
 pub mod fleet;
 pub mod overlay;
+pub mod scheduler;

@@ -11,6 +11,7 @@ use skep_plan::plan::shutdown;
 use skep_stack::health::Assessment;
 use skep_stack::health::Condition;
 use skep_view::report;
+use skep_wait::Wait;
 
 use crate::run::commands::swarm_keys::unlock_managers;
 use crate::run::execute;
@@ -96,7 +97,7 @@ async fn await_nodes(flow: &mut Workflow<'_>) -> Result<(), Failure> {
 /// Waits until all services run, and names those that do not. Returns whether they run.
 async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
     let Some(manager) = manager::of(connections.run, connections.fleet) else { return Ok(false) };
-    let begun = Instant::now();
+    let mut wait = Wait::new("all services", START_LIMIT).every(Duration::from_secs(1)).shown_by_caller();
     let mut named = Vec::new();
     loop {
         let mut missing = Assessment::of_all(&manager.task_snapshot().await?);
@@ -104,10 +105,8 @@ async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
         missing.retain(|one| !one.health.is_well());
         // A task may fail until its database runs.
         let starts = missing.iter().any(|one| one.health.condition == Condition::Starting);
-        if missing.is_empty()
-            || connections.run.stop.is_asked()
-            || begun.elapsed() > if starts { START_LIMIT } else { waits::NOTICE }
-        {
+        wait.set_limit(if starts { START_LIMIT } else { waits::NOTICE });
+        if missing.is_empty() || connections.run.stop.is_asked() || !wait.goes_on().await {
             for one in &missing {
                 let finding = one.finding_with(one.health.summary());
                 connections.run.note(&report::finding(
@@ -123,6 +122,5 @@ async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
             connections.run.note(&format!("waiting for {}", list(&names)));
             named = names;
         }
-        tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }

@@ -14,6 +14,7 @@ use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::Host;
 use skep_plan::cluster::open_hosts::needs_keys;
 use skep_plan::plan::desire;
+use skep_wait::Wait;
 
 use crate::run::console::ask;
 use crate::run::failure::Failure;
@@ -54,12 +55,14 @@ impl<'a> Run<'a> {
         let options = self.fleet_options();
         let mut nodes = self.nodes(|name| self.lost.as_ref() != Some(name));
         let all = nodes.len();
-        let begun = Instant::now();
+        let mut wait = Wait::new("another run to stop", concurrent_runs::GIVING_WAY)
+            .every(Duration::from_millis(500))
+            .shown_by_caller();
         loop {
             let busy = self.look_at(&nodes, &options, lock, look).await?;
-            let waits = lock && begun.elapsed() < concurrent_runs::GIVING_WAY;
             let sessions = look.fleet.sessions.keys();
-            if !waits || !concurrent_runs::is_ours(sessions, &busy, jiff::Timestamp::now()) {
+            let gives_way = lock && concurrent_runs::is_ours(sessions, &busy, jiff::Timestamp::now());
+            if !gives_way || !wait.goes_on().await {
                 let busy = busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner)));
                 look.missed.extend(busy);
                 return Ok(());
@@ -70,7 +73,6 @@ impl<'a> Run<'a> {
                 busy.iter().for_each(|(name, _)| (self.sink)(retrying(name.clone())));
             }
             nodes.retain(|node| busy.iter().any(|(name, _)| *name == node.name));
-            tokio::time::sleep(Duration::from_millis(500)).await;
         }
     }
 

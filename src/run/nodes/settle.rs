@@ -1,6 +1,6 @@
 //! Reads the hosts again and again, until their swarm has a leader or has settled.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_base::words::list;
 use skep_event::Event;
@@ -12,7 +12,7 @@ use skep_plan::cluster::{ClusterView, Finding, membership, waits};
 use skep_plan::plan::swarm::refusal::rivals;
 use skep_plan::plan::{self, Plan};
 use skep_plan::rules::nfs;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use crate::run::checks::{due, joined};
 use crate::run::workflow::Workflow;
@@ -29,42 +29,22 @@ pub(crate) struct Differences {
     pub(crate) aside: Vec<Finding>,
 }
 
-/// A wait for the swarm. No step runs meanwhile, so a long one needs a line of its own.
-struct Wait {
-    begun: Instant,
-    limit: Duration,
-    is_explained: bool,
-}
-
-impl Wait {
-    fn up_to(limit: Duration) -> Self {
-        Self { begun: Instant::now(), limit, is_explained: false }
-    }
-
-    fn left(&self) -> Duration {
-        self.limit.saturating_sub(self.begun.elapsed())
-    }
-
-    fn explain_if_long(&mut self, flow: &Workflow<'_>) {
-        if self.is_explained || self.begun.elapsed() < 10 * SECOND {
-            return;
-        }
-        self.is_explained = true;
-        let nodes = Vec::from_iter(flow.view().membership().unsettled_nodes());
-        let what = if nodes.is_empty() { "settle".to_owned() } else { format!("hear from {}", list(&nodes)) };
-        flow.run.note(&format!("waiting up to {} s for the swarm to {what}", self.limit.as_secs()));
-    }
+/// A wait for the swarm, which names the nodes that it has not heard from.
+fn for_swarm(flow: &Workflow<'_>, limit: Duration) -> Wait {
+    let nodes = Vec::from_iter(flow.view().membership().unsettled_nodes());
+    let what = if nodes.is_empty() { "settle".to_owned() } else { format!("hear from {}", list(&nodes)) };
+    Wait::new(format!("the swarm to {what}"), limit)
 }
 
 /// Waits until a manager answers for the swarm.
 pub(crate) async fn await_leader(flow: &mut Workflow<'_>) {
-    look_until(flow, waits::START, SECOND, |flow| flow.view().manager().is_some()).await;
+    look_until(flow, Wait::new("a leader", waits::START), |flow| flow.view().manager().is_some()).await;
 }
 
 /// Waits until the members that have started again have found each other.
 pub(crate) async fn await_members(flow: &mut Workflow<'_>) {
     let is_over = |flow: &Workflow<'_>| flow.view().membership().unsettled_nodes().is_empty();
-    look_until(flow, waits::START, SECOND, is_over).await;
+    look_until(flow, for_swarm(flow, waits::START), is_over).await;
 }
 
 /// Waits while a manager still leads a swarm that may have no quorum. It notices after a while that others are lost,
@@ -75,13 +55,16 @@ pub(crate) async fn await_certainty(flow: &mut Workflow<'_>) {
         let managers = Health::of(view).managers;
         view.manager().is_none() || (managers.decide() && answer.count() >= quorum(managers.total))
     };
-    look_until(flow, waits::NOTICE, 2 * SECOND, |flow| is_certain(&flow.view())).await;
+    look_until(flow, Wait::new("the leader to notice lost managers", waits::NOTICE), |flow| {
+        is_certain(&flow.view())
+    })
+    .await;
 }
 
 /// Waits until a rescued swarm has given up the members that other machines replace. Until then they may be on.
 pub(crate) async fn await_lost_members(flow: &mut Workflow<'_>) {
     let is_clear = |flow: &Workflow<'_>| rivals(flow.view().membership()).is_empty();
-    look_until(flow, waits::START, 2 * SECOND, is_clear).await;
+    look_until(flow, Wait::new("the swarm to give up its lost members", waits::START), is_clear).await;
 }
 
 /// Makes the plan of `up`. If there are problems while the swarm has not settled, for example after a run that was
@@ -114,20 +97,17 @@ pub(crate) async fn plan_at_rest(flow: &mut Workflow<'_>) -> Plan {
         is_first = false;
         false
     };
-    look_until(flow, waits::HEARTBEATS, SECOND, is_at_rest).await;
+    look_until(flow, for_swarm(flow, waits::HEARTBEATS), is_at_rest).await;
     plan
 }
 
 pub(crate) async fn look_until(
     flow: &mut Workflow<'_>,
-    limit: Duration,
-    pause: Duration,
+    wait: Wait,
     mut is_over: impl FnMut(&Workflow<'_>) -> bool,
 ) {
-    let mut wait = Wait::up_to(limit);
-    while !is_over(flow) && !flow.run.stop.is_asked() && !wait.left().is_zero() {
-        wait.explain_if_long(flow);
-        sleep(pause).await;
+    let mut wait = wait.pausing(SECOND, 2 * SECOND);
+    while !is_over(flow) && !flow.run.stop.is_asked() && wait.goes_on().await {
         flow.look_again().await;
     }
 }
@@ -172,8 +152,8 @@ async fn settled_differences(
     differences: impl Fn(&Workflow<'_>) -> Differences,
 ) -> Differences {
     let changed = !flow.accounts.is_empty();
-    let mut wait = Wait::up_to(if changed { waits::NOTICE } else { waits::HEARTBEATS });
-    let mut pause = SECOND / 4;
+    let limit = if changed { waits::NOTICE } else { waits::HEARTBEATS };
+    let mut wait = Wait::new("the swarm to settle", limit).pausing(SECOND / 2, 4 * SECOND);
     let mut look_again = changed;
     loop {
         if look_again {
@@ -185,11 +165,8 @@ async fn settled_differences(
         let may_change = changed || !view.membership().unsettled_nodes().is_empty();
         let is_lost = view.membership().lost_state(&view).is_some() || view.membership().is_explained();
         look_again = may_change && !is_lost;
-        if differences.passing.is_empty() || !look_again || pause > wait.left() {
+        if differences.passing.is_empty() || !look_again || !wait.goes_on().await {
             return differences;
         }
-        wait.explain_if_long(flow);
-        sleep(pause).await;
-        pause = (pause * 2).min(4 * SECOND);
     }
 }

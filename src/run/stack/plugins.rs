@@ -1,6 +1,6 @@
 //! Installs the volume plugins that a stack needs on the nodes that may run it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::host::Fault;
 use skep_base::words::shell_word;
@@ -11,7 +11,7 @@ use skep_stack::image::Image;
 use skep_stack::login::Logins;
 use skep_stack::plan::Planned;
 use skep_stack::plugins::{Plugin, missing};
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
@@ -48,12 +48,11 @@ pub(crate) async fn install(
             done.map_err(|fault| does_not_work(plugin, &node, &fault))?;
         }
     }
-    let deadline = Instant::now() + KNOWN;
-    while !planned.shown.plugins.is_empty() && Instant::now() < deadline && !connections.run.stop.is_asked() {
-        if missing(&planned.work, &manager.api().members().await?).is_empty() {
+    let mut wait = Wait::new("the swarm to know the plugins", KNOWN);
+    while !planned.shown.plugins.is_empty() && !connections.run.stop.is_asked() {
+        if missing(&planned.work, &manager.api().members().await?).is_empty() || !wait.goes_on().await {
             break;
         }
-        sleep(Duration::from_millis(500)).await;
     }
     Ok(())
 }

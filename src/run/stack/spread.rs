@@ -1,10 +1,9 @@
 //! `skep stack spread`, and the same after `skep start`.
 
-use std::time::Duration;
-
 use skep_docker::{Member, Service, SwarmSnapshot};
 use skep_event::Command;
 use skep_exec::apply::stack::Manager;
+use skep_exec::scheduler;
 use skep_gate::{Origin, StackChange};
 use skep_stack::compare::Change;
 use skep_stack::plan::{ServiceAction, ServicePlan, StackPlan, of_stack};
@@ -39,19 +38,7 @@ pub(crate) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Fail
 
 /// Spreads the tasks that the first nodes got. Returns whether all of them run again.
 pub(crate) async fn after_start(connections: Connections<'_>, manager: &Manager) -> Result<bool, Failure> {
-    // The scheduler needs up to a second. A task that fits no node never gets one.
-    for _ in 0..12 {
-        if manager
-            .task_snapshot()
-            .await?
-            .tasks
-            .iter()
-            .all(|task| !task.should_run() || task.node_id().is_some())
-        {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(250)).await;
-    }
+    scheduler::await_places(manager.api()).await?;
     Ok(spread(connections, manager, &manager.snapshot().await?, None, || true).await)
 }
 

@@ -11,6 +11,7 @@ use skep_inventory::floating::{Floating, Probe};
 use skep_plan::cluster::{Finding, floating};
 use skep_plan::plan::floating::{arguments, link, place};
 use skep_plan::plan::{PhaseName, Plan, serve};
+use skep_wait::Wait;
 
 use crate::run::driver::Outcome;
 use crate::run::nodes::connections::Connections;
@@ -128,7 +129,10 @@ pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
     if flow.run.inventory.floating().is_empty() || !flow.run.common.limit.is_empty() {
         return true;
     }
-    settle::look_until(flow, ELECTION, Duration::from_secs(1), |flow| findings(flow).is_empty()).await;
+    settle::look_until(flow, Wait::new("each floating address to have its node", ELECTION), |flow| {
+        findings(flow).is_empty()
+    })
+    .await;
     let findings = findings(flow);
     let printer = flow.run.common.printer();
     for finding in &findings {

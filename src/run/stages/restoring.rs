@@ -1,7 +1,5 @@
 //! The part of `skep up` that finishes a restore of the swarm. Until then, all members are paused.
 
-use std::time::Duration;
-
 use skep_base::words::list;
 use skep_docker::Availability;
 use skep_docker::MemberState;
@@ -12,6 +10,7 @@ use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::{outsiders, rescue};
 use skep_view::report::{Level, finding};
 use skep_volumes::{Repositories, old_labels};
+use skep_wait::Wait;
 
 use super::services;
 use crate::run::driver::{Agenda, Outcome};
@@ -44,7 +43,8 @@ pub(crate) async fn correct_labels(flow: &mut Workflow<'_>) -> bool {
     // Until the swarm has given a lost member up, its tasks seem to run.
     let knows_all =
         |flow: &Workflow<'_>| flow.view().membership().records().all(|record| record.state != "unknown");
-    settle::look_until(flow, waits::START, Duration::from_secs(2), knows_all).await;
+    settle::look_until(flow, Wait::new("the swarm to give up its lost members", waits::START), knows_all)
+        .await;
     let Some(via) = flow.view().manager() else { return false };
     let catalog = catalog::read(flow.connections(), History::Whole).await;
     let names = flow.run.inventory.nodes.iter().map(|node| &node.name);

@@ -9,3 +9,4 @@ mod raw_json;
 mod remedies;
 mod taken_out;
 mod traps;
+mod waits;

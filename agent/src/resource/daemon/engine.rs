@@ -6,6 +6,8 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use skep_wait::Wait;
+
 use crate::host::processes::Process;
 use crate::host::{Fault, Host, systemd, unix_ms};
 
@@ -35,14 +37,14 @@ pub(in super::super) fn is_stale(
 pub(in super::super) fn restart(host: &Host) -> Result<(), Fault> {
     let since = SystemTime::now();
     systemd::turn(host, "restart", UNIT)?;
-    for _ in 0..60 {
-        if answers(host) {
-            return Ok(());
+    let wait = Wait::new("the engine to answer", Duration::from_secs(90));
+    while !answers(host) {
+        if !wait.goes_on_blocking() {
+            let failure = "it runs, but does not answer on /var/run/docker.sock";
+            return Err(systemd::explain(host, "restart", UNIT, failure, since));
         }
-        std::thread::sleep(Duration::from_millis(500));
     }
-    let failure = "it runs, but does not answer on /var/run/docker.sock";
-    Err(systemd::explain(host, "restart", UNIT, failure, since))
+    Ok(())
 }
 
 fn answers(host: &Host) -> bool {

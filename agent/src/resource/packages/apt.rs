@@ -1,7 +1,9 @@
 //! Runs apt so that it never asks, never waits for ever, and reports its progress.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
+
+use skep_wait::Wait;
 
 use super::cause::{Cause, explained};
 use super::reach::{self, Unreachable};
@@ -299,7 +301,7 @@ impl Apt<'_> {
 
     /// Runs apt-get. If another program has taken a lock in the meantime, waits for it and tries again.
     fn run_one_way(&mut self, args: &[&str], limit: Duration) -> Result<CommandOutput, Fault> {
-        let start = Instant::now();
+        let wait = Wait::new("the lock of apt", lock::APT_LOCK_LIMIT).every(Duration::from_secs(1));
         let limits = limits(self.host);
         loop {
             lock::wait(self.host, lock::APT_LOCK_LIMIT, self.progress)?;
@@ -311,10 +313,9 @@ impl Apt<'_> {
                 }
             })?;
             let lost_race = !output.success() && output.stderr.contains("Could not get lock");
-            if !lost_race || start.elapsed() > lock::APT_LOCK_LIMIT {
+            if !lost_race || !wait.goes_on_blocking() {
                 return Ok(output);
             }
-            std::thread::sleep(Duration::from_secs(1));
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Waits for the locks of dpkg and apt, and finds out who holds them. skep never removes a lock.
 
 use std::fs::File;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
+use skep_wait::Wait;
 
 use crate::host::{Fault, Host};
 use crate::resource::Progress;
@@ -39,20 +39,19 @@ impl std::fmt::Display for LockHolder {
 
 /// Waits until no program holds a lock of dpkg or apt. Meanwhile reports which one does.
 pub(super) fn wait(host: &Host, patience: Duration, progress: &mut dyn FnMut(Progress)) -> Result<(), Fault> {
-    let start = Instant::now();
+    let wait = Wait::new("the lock of apt", patience).every(TICK);
     while let Some(holder) = holder(host)? {
-        if start.elapsed() >= patience {
+        progress(Progress {
+            text: format!("waiting for apt: {holder}"),
+            done: wait.elapsed().as_secs(),
+            total: patience.as_secs(),
+        });
+        if !wait.goes_on_blocking() {
             let (lock, pid) = (holder.lock, holder.pid);
             let help = format!("see what it does with `ps -fp {pid}` on the host, then run `skep up` again");
             let cause = format!("{lock} is still {holder} after {} s", patience.as_secs());
             return Err(Fault::new("apt", cause).help(help));
         }
-        progress(Progress {
-            text: format!("waiting for apt: {holder}"),
-            done: start.elapsed().as_secs(),
-            total: patience.as_secs(),
-        });
-        thread::sleep(TICK);
     }
     Ok(())
 }

@@ -1,15 +1,15 @@
 //! Waits until packets pass through an overlay network.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_agent::facts::SwarmState;
 use skep_engine::Engine;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::overlay::Path;
+use skep_wait::Wait;
 
-use super::stack::compare::pause;
 use super::{Executor, ask_engine};
 use crate::overlay::try_paths;
 
@@ -31,15 +31,15 @@ impl Executor<'_> {
         known: &BTreeSet<Path>,
         mut limit: Duration,
     ) -> BTreeSet<Path> {
-        let begun = Instant::now();
+        let mut wait = Wait::new("packets to pass through the overlay networks", limit);
         while members.len() > 1 && !self.stop.is_asked() {
             let tried = try_paths(self.sessions, senders, members).await;
             let blocked = &tried.blocked - known;
-            let is_fine = blocked.is_empty() && (tried.has_ingress || begun.elapsed() > ATTACHING);
+            let is_fine = blocked.is_empty() && (tried.has_ingress || wait.elapsed() > ATTACHING);
             if is_fine {
                 break;
             }
-            if begun.elapsed() > limit {
+            if !wait.goes_on().await {
                 // The other paths of both ends show which of them is cut off.
                 let ends = blocked.iter().flat_map(Path::ends).cloned().collect();
                 let all = &try_paths(self.sessions, &ends, members).await.blocked - known;
@@ -52,8 +52,8 @@ impl Executor<'_> {
                     return all;
                 }
                 limit = AFTER_A_RESTART;
+                wait.set_limit(limit);
             }
-            pause(begun).await;
         }
         BTreeSet::new()
     }

@@ -13,13 +13,10 @@ use skep_agent::wire::reach::{Connection, Peer, Probe};
 use skep_agent::wire::{Answer, Body};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::PORT;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::swarm::SwarmExecutor;
 use crate::fleet::HostSession;
-
-/// How often the agent is asked what has arrived.
-const LOOKS: u32 = 20;
 
 /// The pause between two of these questions.
 const PAUSE: Duration = Duration::from_millis(25);
@@ -85,15 +82,17 @@ async fn connect(node: &HostSession, address: IpAddr, token: u64) -> Option<Conn
 /// Whether the agent sees connections from `expected` addresses. It may see them a moment after the managers learn that
 /// nothing listens.
 async fn has_seen(candidate: &HostSession, expected: usize) -> bool {
-    for _ in 0..LOOKS {
+    let mut wait = Wait::new("the connections of the managers", Duration::from_secs(2)).every(PAUSE);
+    loop {
         let Ok(Answer::Heard(heard)) = candidate.request(Body::Heard, |_| ()).await else { return true };
         let from: BTreeSet<IpAddr> = heard.knocks.into_iter().map(|knock| knock.from).collect();
         if from.len() >= expected {
             return true;
         }
-        sleep(PAUSE).await;
+        if !wait.goes_on().await {
+            return false;
+        }
     }
-    false
 }
 
 fn unreached(node: &NodeName, address: IpAddr, managers: &str) -> Fault {

@@ -1,10 +1,10 @@
 //! Switches hosts off.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::host::Fault;
 use skep_inventory::model::NodeName;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::Executor;
 use super::script::Script;
@@ -32,13 +32,12 @@ impl Executor<'_> {
         self.script(node, &script).await?;
         let Some(session) = self.sessions.get(node) else { return Ok(()) };
         session.stop_keeping();
-        let deadline = Instant::now() + GOING;
+        let mut wait = Wait::new(format!("{node} to go off"), GOING);
         while session.answers_within(ANSWER).await {
-            if Instant::now() > deadline {
+            if !wait.goes_on().await {
                 return Err(Fault::new(node, format!("it is still on after {} s", GOING.as_secs()))
                     .help(format!("look at `systemctl list-jobs` on {node}")));
             }
-            sleep(Duration::from_millis(250)).await;
         }
         session.give_up("it was switched off");
         Ok(())

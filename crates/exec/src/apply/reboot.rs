@@ -1,12 +1,12 @@
 //! Reboots a host, and waits for it. Only a new boot ID proves a reboot, because a connection can end for many reasons.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::host::Fault;
 use skep_agent::resource::{Change, Key, Observed, Receipt, reboot};
 use skep_agent::wire::{Answer, Body};
 use skep_inventory::model::NodeName;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::Executor;
 use super::recover::observe;
@@ -55,12 +55,12 @@ impl Executor<'_> {
 
     /// Waits until the host reports a boot ID other than `before`.
     async fn await_reboot(&self, session: &HostSession, before: &str) -> Result<(), Fault> {
-        let deadline = Instant::now() + GOING_DOWN;
+        let mut wait = Wait::new(format!("{} to reboot", session.node()), GOING_DOWN).every(PAUSE);
         loop {
             match boot_id(session).await {
                 Ok(now) if now != before => return Ok(()),
                 // The host still runs, or was reached again before it shut down.
-                Ok(_) if Instant::now() < deadline => sleep(PAUSE).await,
+                Ok(_) if wait.goes_on().await => {}
                 Ok(_) => return Err(not_rebooted(session.node())),
                 Err(SessionError::Gone { .. }) => self.back(session).await?,
                 Err(error) => return Err(error.into()),

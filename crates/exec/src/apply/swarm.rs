@@ -13,7 +13,6 @@ mod vote;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use futures_util::future::select_all;
 use secrecy::SecretString;
@@ -22,16 +21,13 @@ use skep_engine::Engine;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::{kept_labels, waits};
 use skep_plan::plan::swarm::SwarmReceipt;
+use skep_wait::Wait;
 use tokio::sync::Mutex;
-use tokio::time::sleep;
 
 use super::Sessions;
 use super::ask::connect;
 use super::engine_steps::StepError;
 use crate::fleet::HostSession;
-
-/// The pause between two checks.
-const PAUSE: Duration = Duration::from_millis(500);
 
 /// The engines of all nodes, each connected to when first needed.
 pub(super) struct SwarmExecutor<'a> {
@@ -91,7 +87,7 @@ impl<'a> SwarmExecutor<'a> {
         about: &NodeName,
         again: bool,
     ) -> Result<(NodeName, Arc<Engine>), StepError> {
-        let mut deadline = Instant::now() + if again { waits::START } else { waits::ELECTION };
+        let mut wait = Wait::new("a manager to answer", if again { waits::START } else { waits::ELECTION });
         loop {
             let candidates = self.candidates(about).await;
             for (node, _) in &candidates {
@@ -103,10 +99,8 @@ impl<'a> SwarmExecutor<'a> {
             let back: Vec<_> = away.map(|(_, session)| Box::pin(session.back())).collect();
             if !back.is_empty() {
                 let _ = select_all(back).await;
-                deadline = Instant::now() + waits::START;
-            } else if Instant::now() < deadline {
-                sleep(PAUSE).await;
-            } else {
+                wait.extend(waits::START);
+            } else if !wait.goes_on().await {
                 return Err(Fault::new("swarm", "no manager answers").help("look at `skep status`").into());
             }
         }

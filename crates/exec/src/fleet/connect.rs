@@ -21,6 +21,7 @@ use skep_ssh::{
     AskHostKey, AskSecret, ConnectError, CurrentAddress, Find, Given, Identities, OnRetry, PinLater, Route,
     SshConfig, Target,
 };
+use skep_wait::Wait;
 
 pub use missed::Missed;
 pub use missed::NoSession;
@@ -304,7 +305,8 @@ impl Connector<'_> {
         // Does not ask for a password that a first login is about to replace.
         let keys_only = target.password.is_none();
         let target = Target { pin_later: Some(PinLater::default()), keys_only, ..target };
-        let begun = Instant::now();
+        let mut wait =
+            Wait::new("the SSH server to restart", KEYLESS).every(Duration::from_secs(1)).shown_by_caller();
         let session = loop {
             match skep_ssh::connect(&target, self.ssh).await {
                 Ok(session) => break session,
@@ -312,9 +314,10 @@ impl Connector<'_> {
                     return Err(Missed::fresh(error.fault()));
                 }
                 // The first boot removes the server's keys, creates others, and restarts the server.
-                Err(error) if error.is_restart() && begun.elapsed() < restart(&error) => {
+                Err(error)
+                    if error.is_restart() && wait.elapsed() < restart(&error) && wait.goes_on().await =>
+                {
                     self.ssh.on_retry.iter().for_each(|tell| tell(&error));
-                    tokio::time::sleep(Duration::from_secs(1)).await;
                 }
                 Err(error) => return Err(Missed::of(self.node, &error)),
             }

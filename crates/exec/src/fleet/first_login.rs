@@ -13,7 +13,7 @@ mod replace;
 mod settle;
 mod wizard;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use password::{ARMBIAN, PasswdResult, transition};
 use secrecy::{ExposeSecret, SecretString};
@@ -23,6 +23,7 @@ use skep_agent::resource::Progress;
 use skep_event::{Event, Sink};
 use skep_inventory::model::{FirstLogin, NodeName};
 use skep_ssh::{ConnectError, ExecError, PasswordStanding, Session, Target};
+use skep_wait::Wait;
 
 pub(super) use halfway::is_left_halfway;
 #[cfg(all(test, target_os = "linux"))]
@@ -261,20 +262,15 @@ impl FirstLoginRun<'_> {
         // The connection usually ends before the answer.
         let _ = command::run(&session, "a reboot", &format!("{root}systemctl reboot"), b"").await;
         drop(session);
-        let begun = Instant::now();
-        loop {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            let left = REBOOT.saturating_sub(begun.elapsed());
-            let ssh = skep_ssh::Options { retry_for: left, ..self.ssh.clone() };
+        let mut wait = Wait::new("the reboot", REBOOT).every(Duration::from_secs(1)).shown_by_caller();
+        while wait.goes_on().await {
+            let ssh = skep_ssh::Options { retry_for: wait.left(), ..self.ssh.clone() };
             let session = skep_ssh::connect(target, &ssh).await.map_err(|error| gone(&error))?;
-            match settle::look(&session).await {
-                Ok(Some(now)) if now.boot != look.boot => return Ok(session),
-                _ if left.is_zero() => {
-                    return Err(self.fault("it does not reboot").help("reboot it by hand"));
-                }
-                _ => {}
+            if matches!(settle::look(&session).await, Ok(Some(now)) if now.boot != look.boot) {
+                return Ok(session);
             }
         }
+        Err(self.fault("it does not reboot").help("reboot it by hand"))
     }
 
     async fn connect(&self, target: &Target) -> Result<Session, ConnectError> {

@@ -1,11 +1,12 @@
 //! The run lock of a host, from the controller's side: takes it, waits for it, and explains why it is not available.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::host::Fault;
 use skep_agent::wire::{Answer, Body, Claim, LockOwner};
 use skep_base::words::rough_time;
 use skep_inventory::model::NodeName;
+use skep_wait::Wait;
 
 use super::failure::SessionError;
 use super::session::HostSession;
@@ -37,18 +38,20 @@ impl HostSession {
         claim: Claim,
         on_wait: &(dyn Fn(String) + Sync),
     ) -> Result<Locked, SessionError> {
-        let deadline = Instant::now() + FINISHING;
+        let mut wait = Wait::new("the step of another run", FINISHING).every(PAUSE).shown_by_caller();
         let mut locked = Locked::AtOnce;
         loop {
             let ask = Body::Lock { owner: owner.clone(), claim };
             match self.request(ask, |_| ()).await? {
                 Answer::Locked => return Ok(locked),
-                Answer::LockHeld(holder) if holder.finishing && Instant::now() < deadline => {
+                Answer::LockHeld(holder) if holder.finishing => {
                     if locked == Locked::AtOnce {
                         on_wait(waiting(&holder, claim));
                     }
                     locked = Locked::AfterWaiting;
-                    tokio::time::sleep(PAUSE).await;
+                    if !wait.goes_on().await {
+                        return Err(self.unexpected(Answer::LockHeld(holder)));
+                    }
                 }
                 other => return Err(self.unexpected(other)),
             }

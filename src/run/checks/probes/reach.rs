@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::future::join_all;
 use skep_agent::wire::{Answer, Body};
@@ -13,6 +13,7 @@ use skep_inventory::model::{Node, NodeName};
 use skep_inventory::sharing;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{ClusterView, advertise, data_path};
+use skep_wait::Wait;
 use tokio::time::sleep;
 
 use super::ask::{ask, why};
@@ -25,9 +26,6 @@ const DATAGRAM_WAIT: Duration = Duration::from_millis(300);
 
 /// How long the engine of a new member may take to start its gossip.
 const GOSSIP_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// How long to wait before asking again whether gossip has started.
-const GOSSIP_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Tries all ports and packet sizes between the nodes of `view` that have a session. Leaves out nodes if it is unknown
 /// at which address the others reach them.
@@ -52,9 +50,8 @@ pub(crate) async fn drive_newcomers(
     let port = membership.data_path_port();
     let mut trial = Trial::with_newcomers(view.inventory, port, parties, token(), joined);
     carry_out(&mut trial, &agents).await;
-    let deadline = Instant::now() + GOSSIP_TIMEOUT;
-    while trial.awaits_gossip(joined) && Instant::now() < deadline {
-        sleep(GOSSIP_INTERVAL).await;
+    let mut wait = Wait::new("the gossip of the new members", GOSSIP_TIMEOUT);
+    while trial.awaits_gossip(joined) && wait.goes_on().await {
         hear(&mut trial, &agents).await;
     }
     trial.reach()

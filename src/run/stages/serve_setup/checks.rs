@@ -11,8 +11,9 @@ use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::checks::due::Check;
 use skep_plan::cluster::{ClusterView, Finding, advertise};
 use skep_plan::plan::serve::{HOST_KEYS, KnownNode, Rights, SETTINGS_FOLDER};
+use skep_wait::Wait;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::run::checks::due;
 use crate::run::nodes::connections::Connections;
@@ -161,10 +162,11 @@ async fn own_address(address: &str, port: u16) -> Option<IpAddr> {
 }
 
 async fn accepts(address: &str, port: u16) -> bool {
-    let connect = async {
-        while TcpStream::connect((address, port)).await.is_err() {
-            sleep(Duration::from_millis(200)).await;
+    let mut wait = Wait::new("the page", PAGE_LIMIT);
+    while !matches!(timeout(wait.left(), TcpStream::connect((address, port))).await, Ok(Ok(_))) {
+        if !wait.goes_on().await {
+            return false;
         }
-    };
-    timeout(PAGE_LIMIT, connect).await.is_ok()
+    }
+    true
 }

@@ -1,7 +1,7 @@
 //! Stops and starts the services of volumes by the labels of nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::backup::folders::label_key;
 use skep_agent::host::Fault;
@@ -9,6 +9,7 @@ use skep_agent::resource::Progress;
 use skep_inventory::model::NodeName;
 use skep_stack::pins;
 use skep_volumes::{Start, StartWatch, before_update};
+use skep_wait::Wait;
 use tokio::time::sleep;
 
 use crate::apply::Executor;
@@ -41,7 +42,10 @@ impl Executor<'_> {
                 .pin(service, |spec| _ = pins::add(spec, volumes))
                 .await?)
         };
-        Box::pin(self.through(node, pin)).await
+        Box::pin(self.through(node, pin)).await?;
+        // The swarm must see that the tasks fit their pin before the next step changes a label. It gives no sign of that.
+        sleep(Duration::from_secs(1)).await;
+        Ok(())
     }
 
     /// Returns when no task with another image waits for the data.
@@ -49,15 +53,15 @@ impl Executor<'_> {
         let set = async |again| {
             let manager = self.stack_manager(node, again).await?;
             manager.pin(service, |spec| before_update::go_back(spec, image)).await?;
-            let begun = Instant::now();
+            let mut wait =
+                Wait::new(format!("{service} to give up its newer image"), Duration::from_secs(90));
             while before_update::may_start_another(&manager.task_snapshot().await?, service, image) {
-                if begun.elapsed() > Duration::from_secs(90) {
+                if !wait.goes_on().await {
                     let fault = Fault::new(service, "the swarm keeps a task with the newer image");
                     return Err(fault
                         .help(format!("run `docker service scale {service}=0`, and the same command again"))
                         .into());
                 }
-                sleep(Duration::from_millis(500)).await;
             }
             Ok(())
         };
@@ -81,8 +85,9 @@ impl Executor<'_> {
         node: &NodeName,
         service: &str,
     ) -> Result<(), StepError> {
-        let (begun, mut watch, mut reported) =
-            (Instant::now(), StartWatch::new(service, node), String::new());
+        let mut wait = Wait::new(format!("{service} to run"), START_LIMIT).shown_by_caller();
+        let mut watch = StartWatch::new(service, node);
+        let mut reported = String::new();
         let fault = |cause: &str| {
             Fault::new(service, format!("it does not run on {node}: {cause}")).help(format!(
                 "`docker service ps --no-trunc {service}` shows more; no copy of its data was removed"
@@ -91,7 +96,7 @@ impl Executor<'_> {
         loop {
             let observed = manager.task_snapshot().await?;
             self.baseline.sightings.note(&observed);
-            match (watch.look(&observed, begun.elapsed()), observed.service(service)) {
+            match (watch.look(&observed, wait.elapsed()), observed.service(service)) {
                 (Start::Runs, _) | (_, None) => return Ok(()),
                 (Start::Fails(cause), _) => return Err(fault(&cause).into()),
                 (Start::NeedsRestart, Some(running)) => drop(manager.force(running).await?),
@@ -101,16 +106,15 @@ impl Executor<'_> {
                         .help("`skep status` shows whether it runs, and what is not finished")
                         .into());
                 }
-                (Start::Waits(cause), _) if begun.elapsed() > START_LIMIT => {
-                    return Err(fault(&cause).into());
-                }
                 (Start::Waits(cause), _) if cause != reported => {
                     self.reporter(node)(Progress::text(format!("{service}: {cause}")));
                     reported = cause;
                 }
                 (Start::Waits(_), _) => {}
             }
-            sleep(Duration::from_millis(500)).await;
+            if !wait.goes_on().await {
+                return Err(fault(&reported).into());
+            }
         }
     }
 

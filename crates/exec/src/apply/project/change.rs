@@ -9,11 +9,11 @@ use skep_gate::Allowed;
 use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE, Work};
 use skep_stack::compose::{Document, Note, ProjectHealth};
 use skep_stack::health::Condition;
+use skep_wait::Wait;
 
 use super::{CURRENT, Compose, NEXT};
 use crate::apply::millis;
 use crate::apply::stack::Waiting;
-use crate::apply::stack::compare::pause;
 use crate::apply::stack::logs::masked_line;
 use crate::fleet::HostSession;
 
@@ -206,21 +206,17 @@ impl<'a> ProjectExecutor<'a> {
 
     /// Waits until no service starts any more, or one has failed for too long.
     async fn settle(&self, note: &Note) -> Result<Vec<ProjectHealth>, Fault> {
-        let begun = Instant::now();
+        let mut wait = Wait::new(format!("{} to run", note.name), self.waiting.limit);
         loop {
             let all = self.compose.judge(note).await?;
             let is_open = |one: &ProjectHealth| match one.health.condition {
                 Condition::Starting => true,
-                Condition::Failed => begun.elapsed() < FAILING,
+                Condition::Failed => wait.elapsed() < FAILING,
                 Condition::Finished | Condition::Running | Condition::Stopped => false,
             };
-            if !all.iter().any(is_open)
-                || begun.elapsed() > self.waiting.limit
-                || self.waiting.stop.is_asked()
-            {
+            if !all.iter().any(is_open) || self.waiting.stop.is_asked() || !wait.goes_on().await {
                 return Ok(all);
             }
-            pause(begun).await;
         }
     }
 

@@ -1,17 +1,16 @@
 //! Projects in a plan of hosts.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::host::Fault;
-use skep_agent::resource::Progress;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_stack::compose::{Note, ProjectHealth};
+use skep_wait::Wait;
 
 use super::{CURRENT, Compose};
 use crate::apply::Executor;
 use crate::apply::stack::START_LIMIT;
-use crate::apply::stack::compare::pause;
 
 /// How long containers may stay down. One that cannot join its overlay network gives up after 20 s, and the next one tries.
 const DOWN: Duration = Duration::from_secs(120);
@@ -45,19 +44,14 @@ impl Executor<'_> {
 
     async fn unwell_services(&self, node: &NodeName, note: &Note) -> Result<Vec<Finding>, Fault> {
         let compose = Compose::new(self.session(node)?, &note.name);
-        let begun = Instant::now();
-        let mut is_announced = false;
+        let mut wait = Wait::new(format!("{} to run", note.name), START_LIMIT);
         loop {
             let mut open = compose.judge(note).await?;
             open.retain(|one| !one.health.is_well());
-            let limit = if open.iter().any(|one| one.health.needs_help()) { DOWN } else { START_LIMIT };
-            if open.is_empty() || begun.elapsed() > limit || self.stop.is_asked() {
+            wait.set_limit(if open.iter().any(|one| one.health.needs_help()) { DOWN } else { START_LIMIT });
+            if open.is_empty() || self.stop.is_asked() || !wait.goes_on().await {
                 return Ok(open.iter().map(ProjectHealth::finding).collect());
             }
-            if !std::mem::replace(&mut is_announced, true) {
-                self.reporter(node)(Progress::text(format!("waiting for {}", note.name)));
-            }
-            pause(begun).await;
         }
     }
 }

@@ -1,14 +1,12 @@
 //! Reads the swarm until its services are as a plan has promised, and cures those that skep may cure.
 
-use std::time::{Duration, Instant};
-
 use skep_docker::Service;
 use skep_event::{Event, Sink};
 use skep_gate::{Comparison, Cure, Difference, Next};
 use skep_plan::cluster::{Finding, waits};
 use skep_stack::image::Image;
 use skep_stack::login::Logins;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::Manager;
 use crate::apply::Stop;
@@ -30,18 +28,18 @@ impl Comparer<'_> {
         comparison: Comparison<'_>,
         find_manager: impl AsyncFn() -> Option<Manager>,
     ) -> Vec<Difference> {
-        let begun = Instant::now();
+        // The comparison has a limit for each service. This one is for a manager that gives no answer.
+        let mut wait = Wait::new("the services to run", waits::NOTICE).shown_by_caller();
         let mut comparison = comparison.having_watched(self.sightings.ages());
-        let mut last_answer = begun;
+        let mut cause = String::new();
         let mut manager = find_manager().await;
         let mut shown = Vec::new();
         while !self.stop.is_asked() {
             let Some(asked) = &manager else { return vec![unknown("no manager answers")] };
             match asked.task_snapshot().await {
                 Ok(swarm) => {
-                    last_answer = Instant::now();
                     self.sightings.note(&swarm);
-                    match comparison.judge(&swarm, begun.elapsed()) {
+                    match comparison.judge(&swarm, wait.elapsed()) {
                         Next::Over(differences) => return differences,
                         Next::Cure(service, cure) => self.cure(asked, &service, cure).await,
                         Next::Wait(open) if open.is_empty() || open == shown => {}
@@ -50,13 +48,19 @@ impl Comparer<'_> {
                             shown = open;
                         }
                     }
+                    wait.extend(waits::NOTICE);
                 }
-                Err(error) if last_answer.elapsed() > waits::NOTICE => {
-                    return vec![unknown(&error.to_string())];
+                Err(error) => {
+                    cause = error.to_string();
+                    // The search has a limit of its own.
+                    let left = wait.left();
+                    manager = find_manager().await;
+                    wait.extend(left);
                 }
-                Err(_) => manager = find_manager().await,
             }
-            pause(begun).await;
+            if !wait.goes_on().await {
+                return vec![unknown(&cause)];
+            }
         }
         Vec::new()
     }
@@ -86,11 +90,6 @@ impl Comparer<'_> {
             });
         }
     }
-}
-
-/// Waits before the next poll. Most waits end soon, or take long.
-pub(in crate::apply) async fn pause(begun: Instant) {
-    sleep((begun.elapsed() / 16).clamp(Duration::from_millis(200), Duration::from_secs(1))).await;
 }
 
 /// The difference if a comparison has not come to its end.

@@ -1,18 +1,17 @@
 //! Does the steps of jobs with a schedule.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::json;
 use skep_docker::{Config, Service, SwarmSnapshot, request};
 use skep_engine::{Error, query};
 use skep_stack::jobs::{Ending, Job, JobStep, LOG_LABEL, RECORD_LABEL, Record};
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::Manager;
 
 /// How long a command waits for a run to end, or for its task to stop.
 const SHORT_RUN: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(500);
 
 impl Manager {
     /// All services, and what the jobs among them need: their tasks and records, and the members.
@@ -52,7 +51,7 @@ impl Manager {
 
     /// Starts a run now, unless one is working. Returns the service with that run.
     pub(super) async fn run_job(&self, service: &Service) -> Result<Service, Error> {
-        let begun = Instant::now();
+        let mut wait = Wait::new(format!("the last task of {} to end", service.name()), SHORT_RUN);
         let mut started = None;
         loop {
             let swarm = self.job_snapshot().await?;
@@ -69,9 +68,7 @@ impl Manager {
             };
             match step {
                 Ok(step) => self.do_job_step(&job, step).await?,
-                Err(_) if !swarm.occupied_by(job.service).is_empty() && begun.elapsed() < SHORT_RUN => {
-                    sleep(POLL).await
-                }
+                Err(_) if !swarm.occupied_by(job.service).is_empty() && wait.goes_on().await => {}
                 Err(why) => return Err(refusal(why)),
             }
         }
@@ -79,7 +76,7 @@ impl Manager {
 
     /// Lets a short run end and stops a long one, so that its result and its log outlast a change of the service.
     pub(super) async fn close_run(&self, service: &Service) -> Result<(), Error> {
-        let begun = Instant::now();
+        let mut wait = Wait::new(format!("the run of {} to end", service.name()), SHORT_RUN);
         loop {
             let swarm = self.job_snapshot().await?;
             let job = find(service, &swarm)?;
@@ -88,7 +85,7 @@ impl Manager {
             }
             match job.closing_step() {
                 Some(step) => self.do_job_step(&job, step).await?,
-                None if begun.elapsed() < SHORT_RUN => sleep(POLL).await,
+                None if wait.goes_on().await => {}
                 None => self.do_job_step(&job, job.interruption()).await?,
             }
         }

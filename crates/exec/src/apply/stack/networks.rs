@@ -1,18 +1,15 @@
 //! Makes a network of the swarm.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_docker::{Network, id};
 use skep_engine::{Error, query};
 use skep_stack::networks::unallocated;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::Manager;
 
 const DOING: &str = "make a network";
-
-/// How often a network is tried whose name is still in use.
-const TRIES: usize = 5;
 
 /// How long the leader may take to give a network its addresses. That is one write to its log.
 const ALLOCATION: Duration = Duration::from_secs(5);
@@ -22,15 +19,15 @@ impl Manager {
     /// corrected.
     pub async fn add_network(&self, network: &Network) -> Result<(), Error> {
         let id = &self.create_network(network).await?;
-        let begun = Instant::now();
+        let mut wait = Wait::new("the addresses of a network", ALLOCATION)
+            .pausing(Duration::from_millis(20), Duration::from_secs(1));
         while !self.api.swarm_networks().await?.iter().any(|it| it.id() == id && !it.is_unallocated()) {
-            if begun.elapsed() > ALLOCATION {
+            if !wait.goes_on().await {
                 self.api.delete("remove a network", &format!("/networks/{}", query(id))).await?;
                 let cause = unallocated(network, &self.snapshot().await?);
                 let message = format!("{cause}; give it a free IPv4 subnet in its file");
                 return Err(Error::Refused { doing: DOING, status: 409, message });
             }
-            sleep((begun.elapsed() / 4).max(Duration::from_millis(20))).await;
         }
         Ok(())
     }
@@ -42,12 +39,12 @@ impl Manager {
             let made = self.api.post(DOING, "/networks/create", network.json(), None).await?;
             Ok(id(&made).to_owned())
         };
-        for _ in 0..TRIES {
+        let mut wait = Wait::new("the name of a network to be free", Duration::from_secs(6));
+        loop {
             match create().await {
-                Err(Error::Refused { status: 409, .. }) => sleep(Duration::from_secs(1)).await,
+                Err(Error::Refused { status: 409, .. }) if wait.goes_on().await => {}
                 other => return other,
             }
         }
-        create().await
     }
 }

@@ -1,7 +1,5 @@
 //! Pins services to the node that has their files. No task stops for that.
 
-use std::time::Duration;
-
 use skep_agent::backup::folders::label_key;
 use skep_docker::{Member, Spec};
 use skep_engine::{Engine, Error};
@@ -52,8 +50,6 @@ impl Manager {
         add(&mut spec);
         if spec != *running.spec() {
             self.send(Some(&running), spec, None).await?;
-            // The swarm must see that the tasks are right as they are, before a label changes.
-            tokio::time::sleep(Duration::from_secs(1)).await;
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use skep_engine::{Error, query};
 use skep_event::{Event, Sink};
 use skep_stack::plan::{StackPlan, of_stack};
 use skep_stack::removals::{Removal, unused_versions};
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::Manager;
 
@@ -92,26 +92,26 @@ impl Manager {
     /// Waits until the tasks of removed services have stopped. Those of jobs and of nodes that are down stay on record.
     pub(super) async fn await_no_tasks(&self, services: &[&Service]) -> Result<(), Error> {
         let grace = services.iter().filter_map(|service| service.spec().template().stop_grace_period());
-        let (begun, limit) = (Instant::now(), STOPPING + grace.max().unwrap_or_default());
-        while begun.elapsed() < limit {
+        let limit = STOPPING + grace.max().unwrap_or_default();
+        let mut wait = Wait::new("the tasks to stop", limit);
+        loop {
             let now = self.task_snapshot().await?;
             if !services.iter().flat_map(|service| now.tasks_of(service)).any(|task| now.is_alive(task)) {
                 return Ok(());
             }
-            sleep(Duration::from_millis(300)).await;
+            if !wait.goes_on().await {
+                return Err(Error::Timeout { doing: "stop all tasks", after: limit });
+            }
         }
-        Err(Error::Timeout { doing: "stop all tasks", after: limit })
     }
 
     /// Removes a network. Tries again for a while, because nodes release a network a moment after its last task.
     async fn remove_network(&self, id: &str) -> Result<(), Error> {
         const DOING: &str = "remove a network";
-        let deadline = Instant::now() + Duration::from_secs(20);
+        let mut wait = Wait::new("the nodes to release a network", Duration::from_secs(20));
         loop {
             match self.api.delete(DOING, &format!("/networks/{}", query(id))).await {
-                Err(Error::Refused { .. }) if Instant::now() < deadline => {
-                    sleep(Duration::from_millis(500)).await
-                }
+                Err(Error::Refused { .. }) if wait.goes_on().await => {}
                 other => return other,
             }
         }

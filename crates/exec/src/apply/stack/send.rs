@@ -9,14 +9,14 @@ use skep_stack::converge::Sent;
 use skep_stack::jobs;
 use skep_stack::ledger::fingerprint;
 use skep_stack::login::Logins;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
 use super::Manager;
 use super::wait::{Waiting, Watch};
 use crate::apply::ledger;
 
-/// How often a request is sent that is refused for a passing reason.
-const TRIES: usize = 20;
+/// How long a request is sent again that is refused for a temporary reason.
+const PASSING: Duration = Duration::from_secs(5);
 
 impl Manager {
     /// Creates a service, or updates `running` unless somebody else has changed it. Returns it as the engine then has it.
@@ -34,7 +34,8 @@ impl Manager {
         }
         spec.add_placement();
         let mut running = running.cloned();
-        let mut tries = 1..TRIES;
+        let mut wait = None;
+        let begin_wait = || Wait::new("the swarm to accept a service", PASSING);
         loop {
             if spec.is_scheduled() {
                 if let Some(job) = &mut running {
@@ -55,9 +56,7 @@ impl Manager {
                     self.note_change(running.as_ref(), Some(&stored)).await;
                     return Ok(stored);
                 }
-                Err(error) if may_pass(&error) && tries.next().is_some() => {
-                    sleep(Duration::from_millis(100)).await
-                }
+                Err(error) if may_pass(&error) && wait.get_or_insert_with(begin_wait).goes_on().await => {}
                 Err(error) => return Err(error),
             }
             if let Some(running) = &mut running {

@@ -8,11 +8,11 @@ use skep_gate::Moment;
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::Holdings;
 use skep_plan::plan::swarm::{SwarmAction, SwarmReceipt};
-use tokio::time::sleep;
 
-use super::{Attempt, PAUSE, StepError, keep_labels, labels_receipt};
+use super::{Attempt, StepError, keep_labels, labels_receipt};
 use crate::apply::Executor;
 use crate::apply::state_files::{NODE_KEY, StateFiles};
+use crate::scheduler;
 
 type Done = Result<Option<SwarmReceipt>, Fault>;
 
@@ -24,6 +24,14 @@ impl Executor<'_> {
             self.through(node, async |again| self.swarm.await_vote(node, again).await).await?;
         }
         Ok(receipt)
+    }
+
+    /// Until the scheduler has tried again, tasks report that no node takes them.
+    async fn await_scheduler(&self, node: &NodeName) -> Result<(), Fault> {
+        self.through(node, async |again| {
+            Ok(scheduler::await_places(self.stack_manager(node, again).await?.api()).await?)
+        })
+        .await
     }
 
     async fn perform(&self, node: &NodeName, action: &SwarmAction) -> Done {
@@ -99,9 +107,7 @@ impl Executor<'_> {
             }
             EndRestore { node_ids } => {
                 self.tell(node, async |manager| manager.end_restore(node_ids).await).await?;
-                // Until the scheduler has tried again, tasks report that no node takes them.
-                sleep(PAUSE).await;
-                Ok(None)
+                Box::pin(self.await_scheduler(node)).await.map(|()| None)
             }
             ReplaceTokens => self.tell(node, Engine::replace_tokens).await,
             SetLock { on } => self.tell(node, async |manager| manager.set_autolock(*on).await).await,

@@ -1,16 +1,14 @@
 //! Waits for members after a restart or a reboot.
 
-use std::time::Instant;
-
 use skep_agent::facts::SwarmState;
 use skep_agent::host::Fault;
 use skep_docker::Member;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::waits;
 use skep_plan::plan::swarm::SwarmAction;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
-use super::{PAUSE, StepError, SwarmExecutor};
+use super::{StepError, SwarmExecutor};
 use crate::apply::Executor;
 
 impl Executor<'_> {
@@ -72,7 +70,7 @@ impl SwarmExecutor<'_> {
     /// engine be restarted. A running engine is not enough, because it may have lost its membership.
     async fn await_back(&self, node: &NodeName, member: Option<&str>, again: bool) -> Result<(), StepError> {
         let engine = self.engine(node).await?;
-        let deadline = Instant::now() + waits::START;
+        let mut wait = Wait::new(format!("{node} to find its swarm"), waits::START);
         let local = loop {
             let local = engine.local().await?;
             let key = self.unlock_key.lock().await.clone();
@@ -82,7 +80,7 @@ impl SwarmExecutor<'_> {
             }
             match local.state {
                 // The engine is still looking for the other managers.
-                SwarmState::Pending if Instant::now() < deadline => sleep(PAUSE).await,
+                SwarmState::Pending if wait.goes_on().await => {}
                 _ => break local,
             }
         };
@@ -101,15 +99,12 @@ impl SwarmExecutor<'_> {
     /// Waits until a node's engine answers, but not longer than [`waits::START`]. After a reboot, the engine starts later
     /// than the SSH server.
     pub(in crate::apply) async fn await_engine(&self, node: &NodeName) {
-        let deadline = Instant::now() + waits::START;
-        while Instant::now() < deadline {
-            if let Ok(engine) = self.engine(node).await
-                && engine.local().await.is_ok()
-            {
-                return;
-            }
-            sleep(PAUSE).await;
-        }
+        let answers = async || match self.engine(node).await {
+            Ok(engine) => engine.local().await.is_ok(),
+            Err(_) => false,
+        };
+        let mut wait = Wait::new(format!("the engine of {node}"), waits::START);
+        while !answers().await && wait.goes_on().await {}
     }
 }
 

@@ -1,6 +1,6 @@
 //! Makes sure that the other managers keep their quorum, before one is demoted or removed.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_agent::facts::SwarmNode;
@@ -8,9 +8,10 @@ use skep_engine::Engine;
 use skep_plan::cluster::membership::is_manager;
 use skep_plan::cluster::quorum::quorum;
 use skep_plan::cluster::{labelled_name, waits};
-use tokio::time::{sleep, timeout};
+use skep_wait::Wait;
+use tokio::time::timeout;
 
-use super::{Attempt, PAUSE, StepError};
+use super::{Attempt, StepError};
 
 /// How long an engine may take to say that it takes part. One that does not takes 20 seconds to answer.
 const ANSWERS: Duration = Duration::from_secs(10);
@@ -25,7 +26,7 @@ impl Attempt<'_> {
         manager: &Engine,
         node_id: &str,
     ) -> Result<(), StepError> {
-        let deadline = Instant::now() + waits::START;
+        let mut wait = Wait::new("the other managers to have a quorum", waits::START);
         loop {
             let records = manager.nodes().await?;
             let others: Vec<_> =
@@ -35,12 +36,11 @@ impl Attempt<'_> {
             if others.is_empty() || working >= quorum(others.len()) {
                 return Ok(());
             }
-            if Instant::now() > deadline {
+            if !wait.goes_on().await {
                 let cause = format!("stays a manager: only {working} of the other {} work", others.len());
                 let help = "run `skep up` again: it repairs the managers that do not work";
                 return self.fail(cause, help);
             }
-            sleep(PAUSE).await;
         }
     }
 

@@ -8,9 +8,9 @@ use skep_engine::Engine;
 use skep_inventory::model::Role;
 use skep_plan::cluster::on_disk::is_certified_manager;
 use skep_plan::plan::swarm::SwarmReceipt;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
-use super::{Attempt, PAUSE, StepError};
+use super::{Attempt, StepError};
 
 /// How long a demoted node may take to get the certificate of a worker. Each time no manager gives it one, its engine
 /// waits longer before it asks again.
@@ -78,7 +78,8 @@ impl Attempt<'_> {
     /// manager, whatever the other managers have on record. Returns false if the node will not get the certificate by
     /// itself.
     async fn becomes_worker(self) -> Result<bool, StepError> {
-        let (node, begun) = (self.node, Instant::now());
+        let node = self.node;
+        let mut wait = Wait::new(format!("{node} to get the certificate of a worker"), RENEWING);
         let mut failed = None;
         loop {
             let is_certified_manager = self.is_certified_manager().await?;
@@ -92,14 +93,13 @@ impl Attempt<'_> {
                 SwarmState::Active if !is_certified_manager => return Ok(true),
                 SwarmState::Active | SwarmState::Pending | SwarmState::Locked => failed = None,
             }
-            if begun.elapsed() > RENEWING {
+            if !wait.goes_on().await {
                 let cause = "was demoted, but its engine still has the certificate of a manager";
                 let help = format!(
                     "do not restart {node} until that has changed; look at `journalctl -u docker` there"
                 );
                 return self.fail(cause, help);
             }
-            sleep(PAUSE).await;
         }
     }
 

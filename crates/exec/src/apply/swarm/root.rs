@@ -1,13 +1,13 @@
 //! Replaces the root certificate of the swarm.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::host::Fault;
 use skep_agent::resource::Progress;
 use skep_inventory::model::NodeName;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
-use super::{PAUSE, StepError, SwarmExecutor};
+use super::{StepError, SwarmExecutor};
 
 /// How long the members may take. The managers ask 30 members for a new certificate every three seconds, and those then
 /// wait for each other.
@@ -22,7 +22,7 @@ impl SwarmExecutor<'_> {
     ) -> Result<(), StepError> {
         let (_, manager) = self.manager(node, false).await?;
         let before = manager.replace_root().await?;
-        let deadline = Instant::now() + LIMIT;
+        let mut wait = Wait::new("the new certificates", LIMIT).shown_by_caller();
         loop {
             // Managers choose a new leader if the old one renews its certificate, and cannot answer then.
             if let Ok(change) = manager.root_change(&before).await {
@@ -32,13 +32,12 @@ impl SwarmExecutor<'_> {
                 let (done, total) = (change.renewed as u64, change.nodes as u64);
                 report(Progress { text: "renewing the certificates of the members".to_owned(), done, total });
             }
-            if Instant::now() > deadline {
+            if !wait.goes_on().await {
                 let cause = format!("not all members have a new certificate after {} s", LIMIT.as_secs());
                 return Err(Fault::new("root certificate", cause)
                     .help("the swarm continues by itself once all members answer: look at `skep status`")
                     .into());
             }
-            sleep(PAUSE).await;
         }
     }
 }

@@ -3,15 +3,15 @@
 //! The others list it as reachable at once, and it counts for the quorum from then on. If it is the second manager, the
 //! swarm accepts no write until it has caught up.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::facts::SwarmFiles;
 use skep_agent::host::Fault;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::waits;
-use tokio::time::sleep;
+use skep_wait::Wait;
 
-use super::{PAUSE, StepError, SwarmExecutor};
+use super::{StepError, SwarmExecutor};
 
 impl SwarmExecutor<'_> {
     /// Waits until `node` has all that another manager has now, and knows the leader. The time limit starts again
@@ -21,15 +21,19 @@ impl SwarmExecutor<'_> {
         let limit = if again { 2 * waits::ELECTION } else { 2 * waits::START };
         let (other, _) = self.manager(node, true).await?;
         let whole = self.log_length(&other).await?;
-        let (mut has, mut grown, mut pause) = (0, Instant::now(), Duration::from_millis(50));
+        let mut has = 0;
+        let mut wait = Wait::new(format!("{node} to vote"), limit)
+            .pausing(Duration::from_millis(50), Duration::from_millis(500));
         loop {
             let now = self.log_length(node).await?;
             if now >= whole && self.manages(node).await.is_some() {
                 return Ok(());
             }
             if now > has {
-                (has, grown) = (now, Instant::now());
-            } else if grown.elapsed() > limit {
+                has = now;
+                wait.extend(limit);
+            }
+            if !wait.goes_on().await {
                 let cause = format!(
                     "is a manager, but does not vote: it has {has} of the {whole} entries of the swarm's log"
                 );
@@ -37,8 +41,6 @@ impl SwarmExecutor<'_> {
                     format!("keep {node} on, look at `journalctl -u docker` there, and run `skep up` again");
                 return Err(Fault::new(node, cause).help(help).into());
             }
-            sleep(pause).await;
-            pause = PAUSE.min(pause * 2);
         }
     }
 

@@ -1,11 +1,12 @@
 //! Waits until a new host has created its own keys, and then records its key.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::host::Fault;
 use skep_event::Sink;
 use skep_inventory::model::NodeName;
 use skep_ssh::{ExecError, Session, Target};
+use skep_wait::Wait;
 
 use super::replace::BEGUN;
 use super::{command, gone};
@@ -98,16 +99,13 @@ pub(in crate::fleet) async fn settle(
     sink: &Sink,
 ) -> Result<(Session, FirstBoot), Fault> {
     let node = NodeName(target.node.clone());
-    let begun = Instant::now();
+    let mut wait = Wait::new("the first boot to end", FIRST_BOOT_LIMIT).every(PAUSE).shown_by_caller();
     let mut replaced = 0;
     loop {
-        let overdue = begun.elapsed() > FIRST_BOOT_LIMIT;
+        let overdue = wait.left().is_zero();
         let look = match look(&session).await {
             Ok(Some(look)) => look,
-            Ok(None) if !overdue => {
-                tokio::time::sleep(PAUSE).await;
-                continue;
-            }
+            Ok(None) if wait.goes_on().await => continue,
             Ok(None) => {
                 let cause = "it does not report how far its first boot is";
                 return Err(Fault::new(&node, cause).help("look at `systemctl list-jobs` there"));
@@ -119,15 +117,14 @@ pub(in crate::fleet) async fn settle(
             Err(error) => return Err(Fault::new(&node, error)),
         };
         if let Some(unit) = &look.pending {
-            if overdue {
+            super::tell(sink, &node, &format!("waiting for {unit}"));
+            if !wait.goes_on().await {
                 let cause = format!("{unit} has not finished within {} s", FIRST_BOOT_LIMIT.as_secs());
                 let more = if unit.starts_with("cloud") { " and `cloud-init status --long`" } else { "" };
                 return Err(
                     Fault::new(&node, cause).help(format!("see `systemctl status {unit}`{more} there"))
                 );
             }
-            super::tell(sink, &node, &format!("waiting for {unit}"));
-            tokio::time::sleep(PAUSE).await;
             continue;
         }
         if session.unpinned().is_some_and(|key| look.replaced(&key)) && replaced < MOST_KEYS {

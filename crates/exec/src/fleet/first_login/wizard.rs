@@ -6,12 +6,13 @@
 //!
 //! A wizard that asks a question waits for a person. skep ends it, and runs the owner's script in its place.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_agent::host::Fault;
 use skep_event::Sink;
 use skep_inventory::model::NodeName;
 use skep_ssh::{ExecError, Session, Target};
+use skep_wait::Wait;
 
 use super::{command, keys, settle, tell};
 
@@ -50,9 +51,9 @@ pub(in crate::fleet) async fn outlast(
     keys: &[String],
 ) -> Result<Session, Fault> {
     let node = NodeName(target.node.clone());
-    let begun = Instant::now();
+    let mut wait = Wait::new("the wizard to end", WIZARD_LIMIT).every(PAUSE).shown_by_caller();
     loop {
-        let overdue = begun.elapsed() > WIZARD_LIMIT;
+        let overdue = wait.left().is_zero();
         let works = works(&session, &target.user).await;
         if !keys.is_empty() && matches!(works, Ok(true)) {
             // The next check notices a lost connection.
@@ -60,16 +61,13 @@ pub(in crate::fleet) async fn outlast(
         }
         match works {
             Ok(false) => return Ok(session),
-            Ok(true) if overdue => {
+            Ok(true) if wait.goes_on().await => tell(sink, &node, "waiting for Armbian's first-login wizard"),
+            Ok(true) => {
                 let limit = WIZARD_LIMIT.as_secs();
                 let cause = format!("Armbian's first-login wizard has not finished within {limit} s");
                 return Err(Fault::new(&node, cause).help(
                     "look at its console and at `journalctl -u skep-provisioning`, then run `skep up` again",
                 ));
-            }
-            Ok(true) => {
-                tell(sink, &node, "waiting for Armbian's first-login wizard");
-                tokio::time::sleep(PAUSE).await;
             }
             Err(ExecError::Lost(_)) if !overdue => session = settle::connect(target, ssh).await?,
             Err(error) => return Err(Fault::new(&node, error)),
