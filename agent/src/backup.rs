@@ -8,6 +8,7 @@ mod at_rest;
 pub mod before_update;
 mod cause;
 mod copy;
+mod count;
 mod disk;
 mod engine;
 mod files;
@@ -15,6 +16,7 @@ pub mod folders;
 mod freeze;
 mod frequent;
 mod head_start;
+mod holder;
 mod in_place;
 mod installed;
 mod job;
@@ -70,6 +72,8 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
             job::noted(host, "open", restic(places::NEW_SETTINGS).and_then(|restic| open::open(&restic)))
         }
         ["relay", program, arguments @ ..] => relay::run(program, arguments),
+        ["holder", words @ ..] => holder::run(host, words),
+        ["count"] => count::print(host),
         ["note"] => new_folders::run(host),
         ["held"] => lost::print_held(host),
         ["recheck"] => lost::recheck(host),

@@ -114,9 +114,14 @@ impl Holding {
 
 /// The folder with the repositories that this host holds.
 pub(super) fn folder(host: &Host) -> String {
+    format!("{}/{NODES}", login_folder(host).as_deref().unwrap_or(USUAL_FOLDER))
+}
+
+/// The folder that the account sees. None if sshd has no settings for it.
+pub(super) fn login_folder(host: &Host) -> Option<String> {
     let settings = text(host, SSHD_FILE);
-    let root = settings.lines().find_map(|line| line.trim().strip_prefix("ChrootDirectory "));
-    format!("{}/{NODES}", root.unwrap_or(USUAL_FOLDER).trim_matches('"'))
+    let root = settings.lines().find_map(|line| line.trim().strip_prefix("ChrootDirectory "))?;
+    Some(root.trim_matches('"').to_owned())
 }
 
 impl Restic<'_> {

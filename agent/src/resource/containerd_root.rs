@@ -96,17 +96,28 @@ fn look(host: &Host) -> Result<Observed, Fault> {
     Ok(Observed { data: link.or(folder.map(PathBuf::from)), is_interrupted, is_users })
 }
 
+/// An earlier folder at `to` stays, with a number.
+fn copy(from: &Path, part: &Path, to: &Path, host: &Host) -> Result<(), Fault> {
+    if host.metadata(part)?.is_some() {
+        fs::remove_dir_all(host.path(part)).map_err(|error| Fault::new(part.display(), error))?;
+    }
+    let [from, part, to] = [from, part, to].map(Path::to_string_lossy);
+    let run = |program, arguments: &[&str]| {
+        host.run_within(Duration::from_secs(12 * 3600), program, arguments)?
+            .expect_success("copying the data of containerd")
+    };
+    run("cp", &["-a", "-x", "--reflink=auto", "--", &format!("{from}/."), &part])?;
+    run("sync", &["-f", "--", &part])?;
+    run("mv", &["-T", "--backup=numbered", "--", &part, &to]).map(drop)
+}
+
 /// The data stay where they are until the copy is whole.
 fn relocate(to: &Path, host: &Host) -> Result<(), Fault> {
     let (fault, from) = (|error| Fault::new(to.display(), error), look(host)?.data);
     let (usual, part, link) =
         (host.path(USUAL), to.with_extension("part"), host.path(USUAL).with_extension("skep-new"));
     if let Some(from) = from.filter(|from| from != to) {
-        let script = r#"rm -rf -- "$2" && cp -a -x --reflink=auto -- "$1/." "$2" && sync -f -- "$2" && mv -T --backup=numbered -- "$2" "$3" || { rm -rf -- "$2"; exit 1; }"#;
-        let paths = [&*from, &part, to].map(Path::to_string_lossy);
-        let copy =
-            host.command("sh").args(["-c", script, "sh"]).args(paths).limit(Duration::from_secs(12 * 3600));
-        copy.run()?.expect_success("copying the data of containerd")?;
+        copy(&from, &part, to, host).inspect_err(|_| drop(fs::remove_dir_all(host.path(&part))))?;
     }
     fs::create_dir_all(host.path(to)).map_err(fault)?;
     if usual.is_dir() && !usual.is_symlink() {

@@ -24,14 +24,8 @@ mkdir -p -m 700 "$folder/nodes"
 # The disk may be from another machine, or the account may be new.
 [ "$(stat -c %U "$folder/nodes")" = "$user" ] || chown -hR "$user:" "$folder/nodes"
 
-old=$(sed -n 's/^ *ChrootDirectory "\(.*\)"$/\1/p' "$settings" 2>/dev/null || true)
-[ -d "$old/nodes" ] && [ ! "$old/nodes" -ef "$folder/nodes" ] || old=
-if [ "$old" ]; then
-    needed=$(($(du -sk "$old/nodes" | cut -f1) - $(du -sk "$folder/nodes" | cut -f1)))
-    check_room "$folder" "$needed"
-    cp -a "$old/nodes/." "$folder/nodes"
-    sync -f "$folder"
-fi
+# The agent has started this script.
+/proc/$PPID/exe backup holder copy "$folder"
 
 put @SSHD_TEXT@ "$settings"
 if ! sshd -T -C "user=$user,host=localhost,addr=127.0.0.1" | grep -qixF "chrootdirectory $folder"; then
@@ -39,15 +33,5 @@ if ! sshd -T -C "user=$user,host=localhost,addr=127.0.0.1" | grep -qixF "chrootd
     fail "sshd does not read $settings; its sshd_config needs the line \`Include /etc/ssh/sshd_config.d/*.conf\`"
 fi
 reload_sshd
-if [ "$old" ]; then
-    # Backups that have begun in the old folder end there.
-    for _ in $(seq 120); do
-        grep -qs "^Uid:.$(id -u "$user")\b" /proc/[0-9]*/status || break
-        sleep 1
-    done
-    cp -au "$old/nodes/." "$folder/nodes"
-    sync -f "$folder"
-    rm -r "$old/nodes"
-    rmdir "$old" 2>/dev/null || true
-fi
+/proc/$PPID/exe backup holder leave "$folder"
 put @KEYS_TEXT@ "$keys"

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use skep_agent::backup::peers::{KEYS_FILE, MOST_RESERVED, Peer, SSHD_FILE, USER};
-use skep_agent::backup::places::JOBS;
+use skep_agent::backup::peers::{KEYS_FILE, Peer, SSHD_FILE, USER};
 use skep_agent::host::Fault;
 use skep_inventory::model::NodeName;
 
@@ -33,23 +32,22 @@ impl Executor<'_> {
         from: &Peer,
         folder: &Path,
     ) -> Result<(), Fault> {
-        let known_hosts = format!("{JOBS}/last-holder");
-        let values = [
-            ("@NAME@", of),
-            ("@FOLDER@", &folder.to_string_lossy()),
-            ("@IS_OWN@", &(from.name == node.0).to_string()),
-            ("@OPTIONS@", &from.ssh_options(&known_hosts)),
-            ("@KNOWN_HOSTS@", &known_hosts),
-            ("@KEY@", &from.key),
-            ("@LOGIN@", &format!("{USER}@[{}]", from.address)),
-        ];
-        self.holder_script(node, include_str!("adopt.sh"), &values).await
+        let text = if from.name == node.0 {
+            "/proc/$PPID/exe backup holder reopen @FOLDER@ @NAME@"
+        } else {
+            "/proc/$PPID/exe backup holder adopt @FOLDER@ @NAME@ @FROM@"
+        };
+        let from = serde_json::json!(from).to_string();
+        self.holder_script(
+            node,
+            text,
+            &[("@NAME@", of), ("@FOLDER@", &folder.to_string_lossy()), ("@FROM@", &from)],
+        )
+        .await
     }
 
     async fn holder_script(&self, node: &NodeName, text: &str, values: &[(&str, &str)]) -> Result<(), Fault> {
-        let reserved = (MOST_RESERVED >> 10).to_string();
-        let shared =
-            [("@USER@", USER), ("@SSHD@", SSHD_FILE), ("@KEYS@", KEYS_FILE), ("@MOST_RESERVED@", &reserved)];
+        let shared = [("@USER@", USER), ("@SSHD@", SSHD_FILE), ("@KEYS@", KEYS_FILE)];
         let script = Script {
             name: &format!("job {}", job_number()),
             text: &[include_str!("holder.sh"), text].concat(),

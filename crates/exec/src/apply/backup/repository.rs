@@ -96,11 +96,8 @@ pub async fn listed_files(
 
 /// The bytes and the files of a snapshot. This reads all its folders.
 pub async fn counted(reader: &HostSession, of: &NodeName, id: &str) -> Option<(u64, u64)> {
-    const SUM: &str = r#"perl -ne '/"type":"file"/ and $n++, /"size":(\d+)/ and $b += $1; END { $. and print $b + 0, " ", $n + 0 }'"#;
-    let printed =
-        reader.output_of(&format!("{} | {SUM}", command(of, &["ls", "--json", id], 600)), 100).await.ok()?;
-    let (bytes, files) = str::from_utf8(&printed).ok()?.split_once(' ')?;
-    Some((bytes.parse().ok()?, files.parse().ok()?))
+    let printed = reader.ask_agent("backup count", &format!("{of}\n{id}")).await?;
+    serde_json::from_str(&printed).ok()
 }
 
 /// Writes a file of a snapshot, or a folder as a tar archive.
