@@ -101,14 +101,14 @@ impl Facts {
         let options = audit.map_or(&[][..], |wanted| &wanted.kernel_options);
         std::thread::scope(|scope| {
             let engine = scope.spawn(|| {
-                let engine = Engine::read(host);
+                let (engine, projects) = engine_with_projects(host);
                 let files = SwarmFiles::read(host, &engine);
                 let is_down = match &engine {
                     Engine::Running(running) => running.swarm.state == SwarmState::Error,
                     other => other.is_installed(),
                 };
                 let failure = is_down.then(|| engine::failure::Failure::read(host, files.data_directory()));
-                (files, engine, failure.flatten())
+                (files, engine, projects, failure.flatten())
             });
             // Only an audit may have to wait for the clock.
             let clock = audit.map(|_| scope.spawn(|| Clock::read(host, true)));
@@ -127,18 +127,15 @@ impl Facts {
                 Some(clock) => clock.join().expect("the clock's reader does not panic"),
                 None => Clock::read(host, false),
             };
-            let (swarm_files, engine, failure) = engine.join().expect("the engine's reader does not panic");
+            let (swarm_files, engine, projects, failure) =
+                engine.join().expect("the engine's reader does not panic");
             let kept_ports = engine.kept_ports(host);
             Self {
                 system,
                 kernel,
                 network,
                 storage,
-                surroundings: Surroundings {
-                    holding: Holding::read(host),
-                    projects: projects::Projects::read(host, &engine),
-                    ..surroundings
-                },
+                surroundings: Surroundings { holding: Holding::read(host), projects, ..surroundings },
                 inspection: None,
                 usage: None,
                 backup: Installed::read(host).map(Box::new),
@@ -165,5 +162,17 @@ impl Facts {
     /// Exports and mounts. None if they were not read.
     pub fn nfs(&self) -> Option<&inspection::Nfs> {
         self.inspection.as_deref().map(|inspection| &inspection.nfs).or(self.shares.as_deref())
+    }
+}
+
+/// An engine that does not list the containers of its projects counts as silent. Otherwise, they would seem to be gone.
+fn engine_with_projects(host: &Host) -> (Engine, projects::Projects) {
+    let noted = projects::Projects::read(host);
+    match Engine::read(host) {
+        running @ Engine::Running(_) => match noted.with_containers(host) {
+            Ok(projects) => (running, projects),
+            Err(cause) => (Engine::Silent { cause }, noted),
+        },
+        other => (other, noted),
     }
 }

@@ -3,6 +3,7 @@
 //! The agent is not a daemon and opens no port: sshd starts it. Only its cached file stays on the host.
 
 pub mod ask;
+pub mod data;
 pub mod dial;
 mod eviction;
 mod exercise;
@@ -56,7 +57,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             address.parse().map_err(io::Error::other).and_then(|it| hand_over::run(verb, it))
         }
         [overlay::COMMAND, ref addresses @ ..] => overlay::run(addresses),
-        [measure::COMMAND] => measure::run(),
+        [data::COMMAND] => data::run(),
         ["ask", ref words @ ..] => ask::run(words),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => match limited(&words) {

@@ -7,7 +7,10 @@ use std::time::Duration;
 
 pub use catalog::Catalog;
 use skep_inventory::model::NodeName;
-pub use skep_volumes::*;
+pub use skep_volumes::{
+    ADD_BACKUP, MissingDisk, NO_BACKUP, Repositories, Start, Whereabouts, before_update, choice, copies,
+    folders, help_for_waiting, new_pins, old_labels, renames, rules, snapshots, standby, take_over, vanished,
+};
 
 use crate::adapters::stack::plan::Observed;
 

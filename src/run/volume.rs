@@ -4,7 +4,6 @@ pub(super) mod ages;
 pub(crate) mod backups;
 pub(crate) mod before_update;
 pub(crate) mod catalog;
-pub(crate) mod measure;
 pub(super) mod pins;
 pub(crate) mod restore;
 pub(crate) mod standby;

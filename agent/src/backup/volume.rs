@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::folders::{folder_name, overlap};
@@ -15,7 +16,7 @@ pub(super) const STAGED: &str = ".skep-new";
 pub const REPLACED: &str = ".skep-old-";
 
 /// A volume or a shared folder.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
     /// Its name.
     pub name: String,
@@ -34,7 +35,7 @@ pub struct Volume {
 }
 
 /// Where the files of a volume are.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VolumeKind {
     /// In the engine's data directory, under a name that somebody chose.
     #[default]
@@ -52,7 +53,7 @@ pub enum VolumeKind {
 }
 
 /// A container that has a volume.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Container {
     /// Its ID.
     pub id: String,

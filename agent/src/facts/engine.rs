@@ -51,7 +51,7 @@ pub enum Engine {
 
 /// How long an engine may take for one answer. A board that is busy with an image takes seconds. A manager that has
 /// just lost its quorum waits 20 s for a leader.
-const ENGINE_ANSWER_LIMIT: Duration = Duration::from_secs(25);
+pub(super) const ENGINE_ANSWER_LIMIT: Duration = Duration::from_secs(25);
 
 impl Engine {
     /// Asks the engine. An engine that runs but cannot be asked is [`Engine::Silent`], never absent.

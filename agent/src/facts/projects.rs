@@ -1,11 +1,10 @@
 //! The Compose projects that skep has deployed on a host, and what their containers do now.
 
-use std::time::Duration;
-
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use skep_docker::{Container, ContainerFile};
 
-use super::Engine;
+use super::engine::ENGINE_ANSWER_LIMIT;
 use super::read::names_in;
 use crate::host::{Host, http, text};
 
@@ -48,28 +47,36 @@ pub struct ProjectContainer {
 }
 
 impl Projects {
-    pub(super) fn read(host: &Host, engine: &Engine) -> Self {
+    /// Without their containers.
+    pub(crate) fn read(host: &Host) -> Self {
         let has_plugin = |folder| host.path(format!("{folder}/docker/cli-plugins/docker-compose")).exists();
         let mut found = Self { has_compose: PLUGINS.iter().any(has_plugin), ..Self::default() };
         for name in names_in(host, FOLDER) {
             found.notes.push(text(host, &format!("{FOLDER}/{name}/{NOTE}")));
         }
-        if found.notes.is_empty() || !matches!(engine, Engine::Running(_)) {
-            return found;
+        found
+    }
+
+    /// The same with the containers that the engine lists.
+    pub(crate) fn with_containers(&self, host: &Host) -> Result<Self, String> {
+        let mut found = self.clone();
+        if found.notes.is_empty() {
+            return Ok(found);
         }
-        let get = |path: &str| {
-            http::get(&host.path(http::SOCKET), path, Duration::from_secs(10)).unwrap_or_default()
+        let get = |path: &str| http::get(&host.path(http::SOCKET), path, ENGINE_ANSWER_LIMIT);
+        let details = |id: &str| match get(&format!("/containers/{id}/json")) {
+            Err(cause) if cause.contains("No such container") => Ok(Value::Null),
+            answer => answer,
         };
-        for container in Container::all(&get("/containers/json?all=true")) {
+        for container in Container::all(&get("/containers/json?all=true")?) {
             let Some(mut own) = ProjectContainer::of(&container) else { continue };
             if let Some(owner) = container.network_owner() {
-                let details = |id: &str| get(&format!("/containers/{id}/json"));
                 own.is_cut_off =
-                    ContainerFile(&details(&own.id)).has_started_before(ContainerFile(&details(owner)));
+                    ContainerFile(&details(&own.id)?).has_started_before(ContainerFile(&details(owner)?));
             }
             found.containers.push(own);
         }
-        found
+        Ok(found)
     }
 
     /// Whether the host has nothing of Compose.

@@ -1,9 +1,7 @@
-//! `skep-agent measure`: reports whether paths have files, how many, and how old these are.
-//!
-//! It reads a list of [`Question`]s, and prints a list of [`Answer`]s. A path that cannot be read is never called empty.
+//! Finds out whether a path has files, how many, and how old these are. A path that cannot be read is never called empty.
 
 use std::fs;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
@@ -11,13 +9,9 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::Streams;
 use crate::backup::folders::is_remote;
 use crate::host::Fault;
 use crate::host::mounts::{self, Row};
-
-/// The only word of the command.
-pub const COMMAND: &str = "measure";
 
 /// A huge folder is only counted in part.
 const COUNTING: Duration = Duration::from_secs(20);
@@ -25,12 +19,6 @@ const COUNTING: Duration = Duration::from_secs(20);
 const DISK: Duration = Duration::from_secs(30);
 /// A file server may hang for ever.
 const SERVER: Duration = Duration::from_secs(5);
-
-/// A path, and the number of files after which the agent stops counting.
-pub type Question = (PathBuf, u64);
-
-/// None if the path does not exist.
-pub type Answer = Result<Option<Contents>, Fault>;
 
 /// The files at a path.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,20 +33,8 @@ pub struct Contents {
     pub is_remote: bool,
 }
 
-pub(super) fn run() -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
-    let mut text = Vec::new();
-    streams.input.read_to_end(&mut text)?;
-    let questions: Vec<Question> = serde_json::from_slice(&text)?;
-    let table = mount_table()?;
-    let answers = Vec::from_iter(questions.into_iter().map(|question| answer(question, &table)));
-    streams.output.write_all(&serde_json::to_vec(&answers)?)?;
-    streams.output.flush()
-}
-
-/// Reads in a thread, which may never end.
-fn answer((path, most): Question, table: &[Row]) -> Answer {
+/// Counts at most so many files, in a thread, which may never end. None if the path does not exist.
+pub(super) fn contents(path: PathBuf, most: u64, table: &[Row]) -> Result<Option<Contents>, Fault> {
     let (send, receive) = mpsc::channel();
     let own = path.clone();
     std::thread::spawn(move || send.send(read(&own, most)));
@@ -152,7 +128,7 @@ mod tests {
             ("/new/a.skep-old/rows", "6"),
         ]);
         std::os::unix::fs::symlink("loop", root.path().join("loop")).unwrap();
-        let ask = |name: &str, most| answer((root.path().join(name), most), &[]);
+        let ask = |name: &str, most| contents(root.path().join(name), most, &[]);
         let files = |name, most| ask(name, most).unwrap().map(|found| found.files);
         assert_eq!(
             [files("db", 9), files("db", 1), files("new", 9), files("none", 9)],

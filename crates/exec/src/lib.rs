@@ -4,6 +4,7 @@
 
 pub mod apply;
 pub mod content;
+pub mod data;
 pub mod download;
 pub mod fleet;
 pub mod overlay;

@@ -4,20 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::folders::{folder_name, is_folder, rule_for};
 use skep_agent::backup::lost::Held;
-use skep_agent::backup::peers::{Holding, NODES, Peer};
 use skep_agent::backup::standby::Readiness;
 use skep_agent::backup::volume::Volume;
-use skep_agent::backup::{Entry, Installed, Presence, Snapshot, State};
-use skep_agent::facts::hardware::{DataDisk, DiskState};
+use skep_agent::backup::{Entry, Presence, Snapshot, State};
+use skep_agent::facts::hardware::DataDisk;
 use skep_agent::facts::projects::Projects;
 use skep_agent::host::Fault;
 use skep_base::words::list;
 use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::backup::VolumeRule;
-use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::model::NodeName;
 use skep_inventory::suggestion;
+use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
-use skep_plan::cluster::{ClusterView, Finding, Host, kept_labels};
 use skep_plan::plan::layout::Layout;
 use skep_stack::local_files::uses;
 use skep_stack::pins;
@@ -30,7 +29,7 @@ pub const NO_BACKUP: &str = "the inventory has no `backup`, through which skep c
 pub const ADD_BACKUP: &str =
     "add `backup: {to: nodes, password: {file: backup.password}}`, and run `skep up`";
 
-/// The volumes of all nodes, their backups, and the services that use them.
+/// The volumes of all nodes, their backups, and the services that use them. [`Catalog::new`] makes it.
 #[derive(Debug, Clone, Default)]
 pub struct Catalog {
     /// The disks of the nodes.
@@ -101,79 +100,6 @@ pub struct MissingDisk {
 }
 
 impl Catalog {
-    /// What the facts of the hosts say, without a further question. `target` counts from 0.
-    pub fn of_view(view: &ClusterView<'_>, target: usize, now: u64) -> Self {
-        let mut catalog =
-            Self { now, left: kept_labels::volumes(view), ..Self::of_inventory(view.inventory) };
-        for (node, Host { facts, .. }) in view.hosts {
-            catalog.projects.insert(node.clone(), facts.surroundings.projects.clone());
-            if let Some(has) = &facts.backup {
-                catalog.readiness.extend(has.readiness.clone().map(|own| (node.clone(), own)));
-                catalog.add_held(node, has, &facts.surroundings.holding);
-                if target == 0 && has.state.repository.starts_with(NODES) {
-                    catalog.add_holders(node, &has.peers);
-                }
-            }
-            for (number, state) in facts.backup.iter().flat_map(|has| has.states()).enumerate() {
-                // The inventory of `skep serve` has no `backup`.
-                catalog.is_unwanted &= facts.usage.is_none();
-                match number == target {
-                    true => drop(catalog.states.insert(node.clone(), state.clone())),
-                    false => catalog.add_other_target(number, state),
-                }
-            }
-            let volume = |name: &String| match is_folder(name) {
-                true => Volume::folder(name),
-                false => Volume { name: name.clone(), ..Volume::default() },
-            };
-            let volumes = facts.usage.as_ref().map(|usage| usage.volumes.iter().map(volume).collect());
-            catalog.volumes.extend(volumes.map(|volumes| (node.clone(), volumes)));
-            let missing =
-                facts.surroundings.hardware.disks.iter().filter(|it| it.state == DiskState::Missing);
-            catalog.missing_disks.extend(missing.map(|disk| MissingDisk {
-                node: node.clone(),
-                disk: disk.clone(),
-                has_volumes: facts.swarm_files.data_directory().starts_with(&disk.at),
-            }));
-        }
-        catalog
-    }
-
-    fn add_held(&mut self, holder: &NodeName, has: &Installed, holding: &Holding) {
-        // Commands read the first target, and a holder that was off may have an outdated repository.
-        let is_first_target = has.state.repository.starts_with(NODES);
-        for note in &holding.repositories {
-            if is_first_target
-                && Peer::holder_of(&has.peers, &note.repository).is_some_and(|peer| peer.name == holder.0)
-            {
-                self.on_holders.insert(note.repository.as_str().into(), (holder.clone(), note.clone()));
-            }
-        }
-    }
-
-    /// A node that was off may have outdated settings. Each node knows its own holder best.
-    fn add_holders(&mut self, node: &NodeName, peers: &[Peer]) {
-        for peer in peers {
-            for held in peer.holds.iter().map(|name| NodeName::from(name.as_str())) {
-                if held == *node || !self.holder_of.contains_key(&held) {
-                    self.holder_of.insert(held, peer.name.as_str().into());
-                }
-            }
-        }
-    }
-
-    /// What is known before any node was asked.
-    pub fn of_inventory(inventory: &Inventory) -> Self {
-        Self {
-            is_unwanted: inventory.backup.is_none(),
-            layout: Layout::of(inventory),
-            rules: inventory.backup.as_ref().map(|backup| backup.volumes.clone()).unwrap_or_default(),
-            repositories: Repositories::NotAsked,
-            lacks_folders: true,
-            ..Self::default()
-        }
-    }
-
     /// Notes which volumes have backups in a state at another target.
     pub fn add_other_target(&mut self, number: usize, state: &State) {
         for (name, last) in

@@ -23,6 +23,7 @@ pub mod restore;
 pub mod restored;
 pub mod rules;
 pub mod snapshots;
+pub mod sources;
 pub mod standby;
 mod start;
 mod stopped_containers;

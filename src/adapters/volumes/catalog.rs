@@ -10,6 +10,7 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, Finding};
 use skep_plan::plan::layout::Layout;
 use skep_volumes::copies::Measures;
+use skep_volumes::sources::Sources;
 use skep_volumes::{MissingDisk, Repositories, Whereabouts};
 
 use crate::adapters::stack::plan::Observed;
@@ -152,12 +153,14 @@ impl Catalog {
 
     /// What the facts of the hosts say. `target` counts from 0.
     pub fn of_view(view: &ClusterView<'_>, target: usize, now: u64) -> Self {
-        Self::of(skep_volumes::Catalog::of_view(view, target, now))
+        let mut sources = Sources::of_view(view, Default::default(), now);
+        sources.wanted.target = target;
+        Self::of(skep_volumes::Catalog::new(&sources))
     }
 
     /// What is known before any node was asked.
     pub fn of_inventory(inventory: &Inventory) -> Self {
-        Self::of(skep_volumes::Catalog::of_inventory(inventory))
+        Self::of(skep_volumes::Catalog::new(&Sources::of_inventory(inventory)))
     }
 
     /// Notes which volumes have backups in a state at another target.

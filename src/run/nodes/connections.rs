@@ -72,6 +72,15 @@ impl<'a> Connections<'a> {
         join_all(nodes.iter().map(|node| join(ready(node.name.clone()), one(&node.name)))).await
     }
 
+    /// The value of a node's answer. After a fault, the user learns that skep cannot check `what` there, unless the run has
+    /// named that node already, or was never meant to reach it.
+    pub(crate) fn note<T>(&self, node: &NodeName, what: &str, answer: Result<T, Fault>) -> Option<T> {
+        if self.fleet.unreachable.contains_key(node) || !self.has_login(node) {
+            return answer.ok();
+        }
+        self.run.unread.note(&format!("{what} on {node}"), answer.map_err(|fault| fault.cause))
+    }
+
     /// Whether this run may do more on a node than the limited login of `skep serve` allows.
     pub(crate) fn has_login(&self, node: &NodeName) -> bool {
         self.run.common.caller != Caller::ServeAlone

@@ -22,7 +22,11 @@ struct State {
 impl Unread {
     /// The value of an answer. After a fault, the user learns that skep cannot check `what`.
     pub(crate) fn note<T>(&self, what: &str, answer: Result<T, impl Display>) -> Option<T> {
-        answer.map_err(|fault| self.add(Finding::warning(format!("skep cannot check {what}: {fault}")))).ok()
+        answer.map_err(|fault| self.failed(what, fault)).ok()
+    }
+
+    pub(crate) fn failed(&self, what: &str, fault: impl Display) {
+        self.add(Finding::warning(format!("skep cannot check {what}: {fault}")));
     }
 
     /// The same for the swarm with the labels of volumes. After a fault, no plan of this run may move or replace data.

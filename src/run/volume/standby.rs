@@ -12,6 +12,7 @@ use skep_plan::plan::layout::Layout;
 use skep_stack::image::Image;
 use skep_stack::image_needs::Needs;
 use skep_volumes::Catalog;
+use skep_volumes::sources::Sources;
 use skep_volumes::standby::Standby;
 
 use crate::run::image::ensure::ensure;
@@ -35,7 +36,8 @@ pub(crate) async fn needs(
             .filter_map(|(node, printed)| Some((node, serde_json::from_str(&printed.ok()?).ok()?)))
             .collect()
     };
-    let mut catalog = Catalog { swarm, layout, readiness: ask("").await, ..Catalog::default() };
+    let mut catalog =
+        Catalog::new(&Sources { swarm, layout, readiness: ask("").await, ..Sources::default() });
     let mut needs = Needs::new();
     let wanted: BTreeSet<_> = Standby::all(&catalog).iter().flat_map(Standby::wanted).collect();
     if !wanted.is_empty() {

@@ -4,7 +4,6 @@ mod holder;
 mod repository;
 mod services;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use secrecy::ExposeSecret;
@@ -19,6 +18,7 @@ use skep_inventory::model::NodeName;
 use skep_inventory::sharing::served;
 use skep_plan::plan::backup::{BackupAction, has_target};
 use skep_volumes::Catalog;
+use skep_volumes::sources::Sources;
 
 pub use repository::{counted, held_snapshots, listed_files, stored_states, write_part};
 pub use repository::{listed_snapshots, stored_state, stored_swarm};
@@ -221,14 +221,10 @@ impl Executor<'_> {
         let named =
             self.inventory.nodes.iter().map(|other| other.name.0.clone()).filter(|other| *other != node.0);
         let question = Question { target: 0, named: named.collect(), all_but: Some([node.0.clone()].into()) };
-        let others = stored_states(session, &question).await.states;
-        let states: BTreeMap<_, _> = others
-            .into_iter()
-            .map(|(name, state)| (NodeName(name), state))
-            .chain([(node.clone(), own)])
-            .collect();
-        let former = states.keys().filter(|name| self.inventory.node(name).is_none()).cloned().collect();
-        Ok(Catalog { states, former, ..Catalog::default() }.outdated_on(node))
+        let mut stored = stored_states(session, &question).await;
+        stored.states.insert(node.0.clone(), own);
+        let sources = Sources { stored: [(0, stored)].into(), ..Sources::of_inventory(self.inventory) };
+        Ok(Catalog::new(&sources).outdated_on(node))
     }
 }
 

@@ -8,6 +8,7 @@ use skep_stack::placement::eligible;
 use skep_stack::plan::{ServiceChange, of_stack};
 use skep_stack::writers::Writers;
 use skep_stack::{devices, disks, pins, share_users};
+use skep_volumes::sources::Sources;
 use skep_volumes::{Catalog, folders, help_for_waiting, rules};
 
 use crate::Verdict;
@@ -64,10 +65,9 @@ pub(super) fn explain_waits(Draft { deployment, swarm, change }: &Draft<'_>, ver
         return;
     }
     let read = deployment.facts.pins.catalog.clone();
-    let catalog = Catalog {
-        swarm: swarm.clone(),
-        ..read.unwrap_or_else(|| Catalog::of_inventory(deployment.inventory))
-    };
+    let mut catalog = read.unwrap_or_else(|| Catalog::new(&Sources::of_inventory(deployment.inventory)));
+    // This swarm has the labels that the deployment adds.
+    catalog.swarm = swarm.clone();
     for service in &change.planned.unsettled {
         if let Some((statement, help)) = help_for_waiting(service, &catalog) {
             verdict

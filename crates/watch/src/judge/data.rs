@@ -9,6 +9,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::{Cause, ClusterView, Finding};
 use skep_stack::local_files::{data_of, own_data};
 use skep_stack::{pins, replaces, twins};
+use skep_volumes::sources::Sources;
 use skep_volumes::{Catalog, copies, folders, help_for_waiting, new_pins};
 
 use super::LookInput;
@@ -40,7 +41,7 @@ pub fn doubled(view: &ClusterView<'_>, observed: &SwarmSnapshot) -> BTreeMap<Str
 pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: &SwarmSnapshot) {
     let view = input.view;
     let now = input.at.as_second().unsigned_abs();
-    let catalog = LazyCell::new(|| Catalog { swarm: observed.clone(), ..Catalog::of_view(view, 0, now) });
+    let catalog = LazyCell::new(|| Catalog::new(&Sources::of_view(view, observed.clone(), now)));
     for problem in
         problems.iter_mut().filter(|it| matches!(it.kind, ProblemKind::NoTask | ProblemKind::Crashes))
     {

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use skep_docker::SwarmSnapshot;
 use skep_plan::cluster::ClusterView;
 use skep_stack::ledger::{Ledger, Standing};
+use skep_volumes::sources::Sources;
 use skep_volumes::standby::Standby;
 use skep_volumes::{Catalog, take_over};
 
@@ -15,8 +16,7 @@ use crate::{Problem, ProblemKind, Subject};
 /// None if no node has backups.
 fn catalog(view: &ClusterView<'_>, swarm: &SwarmSnapshot, at: Timestamp) -> Option<Catalog> {
     let has_backups = view.hosts.values().any(|host| host.facts.backup.is_some());
-    has_backups
-        .then(|| Catalog { swarm: swarm.clone(), ..Catalog::of_view(view, 0, at.as_second().unsigned_abs()) })
+    has_backups.then(|| Catalog::new(&Sources::of_view(view, swarm.clone(), at.as_second().unsigned_abs())))
 }
 
 /// Who can take each service over whose data have `every`, in words.

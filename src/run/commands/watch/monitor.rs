@@ -8,16 +8,18 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use skep_agent::backup::Presence;
-use skep_agent::backup::folders::is_folder;
 use skep_agent::host::Fault;
+use skep_agent::server::data::{Depth, Question};
 use skep_base::words::list;
 use skep_docker::{Member, Service, SwarmSnapshot, Task};
 use skep_engine::Error;
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{Sessions, ledger};
+use skep_exec::data;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_plan::checks::shares::{self, ShareState};
+use skep_plan::cluster::Host;
 use skep_plan::cluster::health::Health;
 use skep_plan::cluster::{ClusterView, Finding, Severity, floating};
 use skep_stack::addresses;
@@ -27,11 +29,10 @@ use skep_stack::jobs;
 use skep_stack::ledger::{ImageState, Ledger};
 use skep_view::metrics::{Backups, Reading};
 use skep_view::report::{Overview, Status};
+use skep_volumes::sources;
 use skep_watch::details::{NodeDetails, Watcher};
 use skep_watch::{Look, LookInput, Meter, Problem, ProblemKind, Subject, Timeline};
 use tokio::time::timeout;
-
-use crate::run::volume::measure::{Depth, measure};
 
 /// What the hosts have answered.
 pub(crate) struct HostAnswers<'a> {
@@ -164,21 +165,22 @@ impl Monitor {
         let doubled = skep_watch::doubled(view, observed);
         let known = &self.meter.measures;
         let one = async |(node, session): (&NodeName, &HostSession)| {
-            let own =
-                doubled.iter().filter(|(_, nodes)| nodes.contains(node)).map(|(volume, _)| volume.clone());
-            let path =
-                |volume: String| {
-                    let folder = view.hosts.get(node)?.facts.swarm_files.data_directory().join(
-                        if is_folder(&volume) { volume.clone() } else { format!("volumes/{volume}/_data") },
-                    );
-                    (!known.contains_key(&(node.clone(), volume.clone())))
-                        .then(|| (volume, folder.display().to_string(), Depth::All))
-                };
-            measure(session, &Vec::from_iter(own.filter_map(path))).await
+            let key = |volume: &String| (node.clone(), volume.clone());
+            let open = doubled
+                .iter()
+                .filter(|(volume, nodes)| nodes.contains(node) && !known.contains_key(&key(volume)));
+            let measure = BTreeMap::from_iter(open.map(|(volume, _)| (volume.clone(), Depth::All)));
+            if measure.is_empty() || view.hosts.get(node).and_then(Host::engine).is_none() {
+                return Ok(Vec::new());
+            }
+            let answer = data::ask(session, &Question { measure, ..Question::default() }).await?;
+            let found =
+                answer.measured.iter().filter_map(|(volume, it)| Some((key(volume), sources::measure(it)?)));
+            Ok::<_, Fault>(found.collect())
         };
         let measures = join_all(sessions.iter().map(one)).await;
         // A copy without a measure counts as one with files.
-        self.meter.measures.extend(measures.into_iter().flatten().flat_map(|measured| measured.found));
+        self.meter.measures.extend(measures.into_iter().flatten().flatten());
     }
 
     /// `earlier` knows when a problem began before this process did.

@@ -1,0 +1,12 @@
+//! Asks a node about its data.
+
+use skep_agent::host::Fault;
+use skep_agent::server::data::{Answer, COMMAND, Question};
+
+use crate::fleet::HostSession;
+
+/// Fails if the agent gives no answer at all.
+pub async fn ask(session: &HostSession, question: &Question) -> Result<Answer, Fault> {
+    let printed = session.output_of_agent(COMMAND, &serde_json::json!(question).to_string()).await?;
+    serde_json::from_str(&printed).map_err(|error| Fault::new(session.node(), error))
+}
