@@ -60,7 +60,10 @@ pub(super) fn manager_for(connections: Connections<'_>, plan: &Plan) -> Option<M
 }
 
 fn input<'a>(connections: Connections<'a>, swarm: &'a SwarmSnapshot) -> GateInput<'a> {
-    GateInput::new(swarm, Layout::of(connections.run.inventory), &connections.fleet.hosts)
+    let inventory = connections.run.inventory;
+    let mut input = GateInput::new(swarm, Layout::of(inventory), &connections.fleet.hosts);
+    input.inventory = Some(inventory);
+    input
 }
 
 /// The nodes of a run with an inventory.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use skep_agent::facts::hardware::{DataDisk, Hardware};
 use skep_agent::server::task_files::TaskFiles;
 use skep_docker::SwarmSnapshot;
-use skep_inventory::model::NodeName;
+use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Host;
 use skep_plan::cluster::hardware::of_disk;
 use skep_plan::plan::layout::Layout;
@@ -29,6 +29,8 @@ pub struct GateInput<'a> {
     pub layout: Layout,
     /// The hosts that the run has read. Commands about stacks read none.
     pub hosts: &'a BTreeMap<NodeName, Host>,
+    /// None for an update of `skep serve` without a commit.
+    pub inventory: Option<&'a Inventory>,
     /// Where the specifications of the plan come from.
     pub(crate) origin: Origin<'a>,
     /// What the nodes have answered.
@@ -41,7 +43,7 @@ impl<'a> GateInput<'a> {
         let of_host =
             |(node, host): (&NodeName, &Host)| (node.clone(), host.facts.surroundings.hardware.clone());
         let facts = Facts { hardware: hosts.iter().map(of_host).collect(), ..Facts::default() };
-        Self { swarm, layout, hosts, origin: Origin::Swarm, facts }
+        Self { swarm, layout, hosts, inventory: None, origin: Origin::Swarm, facts }
     }
 
     /// The input for a plan of this origin. A deployment has read some nodes already.

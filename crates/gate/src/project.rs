@@ -15,6 +15,7 @@ use skep_stack::compose::{Document, Note, ProjectService};
 use skep_stack::image_store::Stored;
 use skep_stack::pins::Pin;
 use skep_stack::plan::{ProjectPlan, ServiceAction, ServicePlan, StackPlan};
+use skep_stack::workloads::{self, Workload};
 use skep_volumes::Catalog;
 
 pub use self::deployment::{Deployment, Orphans, Rollout, SET_ASIDE};
@@ -57,6 +58,10 @@ pub struct ProjectInput<'a> {
     pub catalog: Catalog,
     /// The bound paths of which this computer has a version, each with its path here.
     pub local: BTreeMap<String, String>,
+    /// The ports that its files publish, such as `53/udp`, each with the key of its service.
+    pub ports: Vec<(String, String)>,
+    /// All that runs now.
+    pub workloads: Vec<Workload<'a>>,
 }
 
 /// A change of a project.
@@ -92,6 +97,8 @@ impl<'a> ProjectInput<'a> {
             elsewhere: Vec::new(),
             catalog: Catalog::default(),
             local: BTreeMap::new(),
+            ports: Vec::new(),
+            workloads: workloads::all(swarm, [], Some(inventory)),
         }
     }
 }

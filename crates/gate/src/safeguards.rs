@@ -21,6 +21,7 @@ mod switch_back;
 mod switch_forth;
 mod unpinned;
 mod unread;
+mod without_tasks;
 mod writer;
 
 use crate::deployment::Draft;
@@ -57,7 +58,7 @@ pub(crate) const OF_TASKS: [TaskSafeguard; 17] = [
     binds::judge,
     placed_files::judge,
     address::judge,
-    projects::judge,
+    without_tasks::judge,
     unread::judge,
 ];
 

@@ -47,6 +47,7 @@ pub mod trial;
 pub mod troubles;
 pub mod twins;
 pub mod volumes;
+pub mod workloads;
 
 mod check;
 pub mod env_file;

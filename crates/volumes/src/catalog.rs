@@ -20,6 +20,7 @@ use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::layout::Layout;
 use skep_stack::local_files::uses;
 use skep_stack::pins;
+use skep_stack::workloads::{self, Workload};
 
 use super::copies::{Measures, is_unique};
 
@@ -227,6 +228,20 @@ impl Catalog {
         self.swarm.specs().any(|spec| pins::of(spec).contains(volume))
     }
 
+    /// All that may use volumes.
+    pub(super) fn workloads(&self) -> Vec<Workload<'_>> {
+        workloads::all(&self.swarm, &self.projects, None)
+    }
+
+    /// The names of all that use a node's copy of a volume, or would if it were the real one.
+    pub(super) fn users(&self, node: &NodeName, volume: &str) -> Vec<String> {
+        let uses = |workload: &&Workload<'_>| match workload {
+            Workload::Service(service) | Workload::Job(service) => self.uses(service, volume),
+            other => other.home() == Some(node) && other.uses(volume),
+        };
+        self.workloads().iter().filter(uses).map(Workload::name).collect()
+    }
+
     /// The services that use a volume on any node.
     pub(super) fn services(&self, volume: &str) -> Vec<&Service> {
         self.swarm.services.iter().filter(|service| self.uses(service, volume)).collect()
@@ -235,8 +250,7 @@ impl Catalog {
     /// Whether a service uses a volume. The name in a service may be a template, so containers count too.
     pub(super) fn uses(&self, service: &Service, volume: &str) -> bool {
         let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
-        uses(service.spec(), volume)
-            || pins::of(service.spec()).contains(volume)
+        Workload::Service(service).uses(volume)
             || copies.flat_map(Volume::alive).any(|user| user.service.as_deref() == Some(service.name()))
     }
 

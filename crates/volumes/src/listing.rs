@@ -26,7 +26,7 @@ pub struct Row {
     pub volume: String,
     /// What this copy is.
     pub state: RowState,
-    /// The services that use it.
+    /// The services and projects that use it.
     pub services: Vec<String>,
     /// Its size, or else that of its backup.
     pub bytes: Option<u64>,
@@ -194,7 +194,7 @@ pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowSt
         node: node.clone(),
         volume: volume.to_owned(),
         state,
-        services: catalog.services(volume).into_iter().map(|service| service.name().to_owned()).collect(),
+        services: catalog.users(node, volume),
         bytes: catalog.size(node, volume).or(entry.backup.as_ref().map(|last| last.bytes)),
         backup: entry.backup.filter(|last| !catalog.has_vanished(node, last)),
         is_skipped: entry.presence == Presence::Skipped

@@ -1,7 +1,7 @@
 //! The data of Compose projects. No label stops their containers, so skep does that itself.
 
 use skep_agent::backup::Presence;
-use skep_agent::backup::folders::{is_folder, overlap};
+use skep_agent::backup::folders::is_folder;
 use skep_base::words::typed_word;
 use skep_docker::is_anonymous;
 use skep_inventory::model::NodeName;
@@ -12,31 +12,28 @@ use skep_plan::plan::backup::BackupAction;
 use skep_stack::compose::{self, Note};
 use skep_stack::health::Condition;
 use skep_stack::pins;
+use skep_stack::workloads::{Project, Workload};
 
 use super::{Catalog, step};
 
 impl Catalog {
-    fn notes(&self, node: &NodeName) -> impl Iterator<Item = Note> {
-        self.projects.get(node).into_iter().flat_map(|has| &has.notes).filter_map(|text| Note::read(text))
-    }
-
     /// The projects of a node that mount one of these volumes.
-    pub(super) fn projects_with(&self, node: &NodeName, volumes: &[String]) -> Vec<Note> {
-        let is_meant = |own: &String| volumes.iter().any(|volume| own == volume || overlap(own, volume));
-        self.notes(node).filter(|note| note.storage.iter().any(is_meant)).collect()
+    pub(super) fn projects_with(&self, node: &NodeName, volumes: &[String]) -> Vec<Project<'_>> {
+        let mut all = self.workloads();
+        all.retain(|one| one.home() == Some(node) && volumes.iter().any(|volume| one.uses(volume)));
+        all.into_iter().filter_map(Workload::into_project).collect()
     }
 
     /// Whether a container belongs to one of those.
     pub(super) fn is_in_project(&self, node: &NodeName, volumes: &[String], container: &str) -> bool {
-        let mut containers = self.projects.get(node).into_iter().flat_map(|has| &has.containers);
-        let Some(own) = containers.find(|one| one.id == container) else { return false };
-        self.projects_with(node, volumes).iter().any(|note| note.name == own.project)
+        self.projects_with(node, volumes).iter().flat_map(Project::containers).any(|one| one.id == container)
     }
 
     /// The steps that stop those, and the steps that start them again.
     pub(super) fn around_projects(&self, node: &NodeName, volumes: &[String]) -> (Vec<Step>, Vec<Step>) {
-        let steps = |note: &Note| {
-            let all = note.judge(node, &self.projects[node].containers).into_iter();
+        let steps = |project: &Project<'_>| {
+            let note = &project.note;
+            let all = project.health().into_iter().flatten();
             let services =
                 all.filter(|one| one.health.condition != Condition::Finished).map(|one| one.key).collect();
             let stop = BackupAction::StopProject { project: note.name.clone() };
@@ -48,7 +45,9 @@ impl Catalog {
 
     /// Fails if a node would lose data that its project needs.
     pub(super) fn refuse_project(&self, node: &NodeName, volumes: &[String]) -> Result<(), Finding> {
-        let Some(Note { name, .. }) = self.projects_with(node, volumes).pop() else { return Ok(()) };
+        let Some(Project { note: Note { name, .. }, .. }) = self.projects_with(node, volumes).pop() else {
+            return Ok(());
+        };
         let message = format!("the project {name} uses {} on {node}", volumes[0]);
         let help = format!(
             "run `skep stack rm {name}` first, which keeps its data; afterwards, set its `compose_on`, and run `skep up`"

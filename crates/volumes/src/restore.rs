@@ -109,7 +109,7 @@ type Backup = (Route, Listed);
 fn groups(catalog: &Catalog, backups: Vec<Backup>) -> Vec<Vec<Backup>> {
     tied_groups(backups, |(one, _), (other, _)| {
         let projects = catalog.projects_with(&one.on, std::slice::from_ref(&one.volume));
-        let share_a_project = projects.iter().any(|note| note.storage.contains(&other.volume));
+        let share_a_project = projects.iter().any(|project| project.note.storage.contains(&other.volume));
         let share_a_service = catalog.services(&one.volume).iter().any(|it| catalog.uses(it, &other.volume));
         one.on == other.on && (share_a_service || share_a_project)
     })

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use skep_agent::backup::Snapshot;
 use skep_base::words::{list, typed_word};
-use skep_docker::Service;
+use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::age;
 use skep_plan::cluster::volume_labels::Place;
 use skep_stack::pins;
+use skep_stack::workloads::{self, Workload};
 
 use super::restore::{self, Restore, Route};
 use super::standby::Standby;
@@ -76,16 +77,10 @@ pub fn refusal(catalog: &Catalog, lost: &NodeName, answers: bool) -> Option<Find
 
 /// The warning about the Compose projects of a lost node. The inventory names their node, so the command leaves them there.
 pub fn projects_left(inventory: &Inventory, lost: &NodeName) -> Option<Finding> {
-    let projects = inventory.stacks.iter().filter(|stack| stack.compose_on.as_ref() == Some(lost));
-    let names = Vec::from_iter(projects.map(|stack| &stack.name));
-    if names.is_empty() {
-        return None;
-    }
-    let message = format!("these Compose projects stay down with {lost}: {}", list(&names));
-    Some(
-        Finding::warning(message)
-            .remedy("change their `compose_on`, and run `skep up`, which names the restore"),
-    )
+    let swarm = SwarmSnapshot::default();
+    let mut all = workloads::all(&swarm, [], Some(inventory));
+    all.retain(|one| matches!(one, Workload::Project(_)));
+    workloads::stranded(&all, &[], lost).pop()
 }
 
 /// What a message about a node that is down adds. None unless the command would start a service.

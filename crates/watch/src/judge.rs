@@ -23,8 +23,8 @@ use skep_plan::rules::kernel;
 use skep_stack::compose::{self, ProjectHealth};
 use skep_stack::health::Condition;
 use skep_stack::ledger::Ledger;
-use skep_stack::plan::of_stack;
 use skep_stack::troubles::Troubles;
+use skep_stack::workloads;
 
 pub use {data::doubled, nodes::certificate, projects::project_services, standby::standbys};
 
@@ -156,9 +156,9 @@ fn missing_stacks<'a>(
     view: &'a ClusterView<'_>,
     swarm: &'a SwarmSnapshot,
 ) -> impl Iterator<Item = Finding> + 'a {
-    let missing = view.inventory.stacks.iter().filter(|stack| match &stack.compose_on {
-        Some(node) => projects::is_missing(view, &stack.name, node),
-        None => of_stack(&swarm.services, &stack.name).next().is_none(),
+    let all = workloads::on_hosts(swarm, view.hosts, Some(view.inventory));
+    let missing = view.inventory.stacks.iter().filter(move |stack| {
+        !all.iter().any(|one| one.stack() == Some(&stack.name) && one.home() == stack.compose_on.as_ref())
     });
     missing.map(|stack| {
         let state = match &stack.compose_on {

@@ -7,6 +7,7 @@ mod node_key;
 mod output;
 mod trial;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use secrecy::{ExposeSecret, SecretString};
 use skep_agent::backup::places::SETTINGS;
 use skep_agent::host::Fault;
 use skep_base::words::{shell_word, typed_word};
+use skep_docker::SwarmSnapshot;
 use skep_engine::Engine;
 use skep_event::Command;
 use skep_exec::apply::backup_notes as notes;
@@ -24,6 +26,7 @@ use skep_plan::cluster::backup::{Manifest, VERSION};
 use skep_plan::cluster::{BACKUP_LABEL, Choices, ClusterView, Finding, restoring};
 use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::{SwarmAction, rescue};
+use skep_stack::workloads;
 use skep_view::report::Cue;
 
 use crate::run::commands::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, decrypt, keys, open};
@@ -357,7 +360,7 @@ pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, 
     flow.run.words = Vec::from_iter((!lost.is_empty()).then(|| format!("--lost {}", names.join(","))));
     let lost = lost.iter().cloned().collect();
     settle::await_certainty(&mut flow).await;
-    if let Some(plan) = execute::propose(&mut flow, DO_THIS, |view| rescue::recover(view, &lost)).await {
+    if let Some(plan) = execute::propose(&mut flow, DO_THIS, |view| recovery(view, &lost)).await {
         execute_unlocked(&mut flow, &plan).await?;
     }
     // The records of managers that have new addresses are recognised only when they are down.
@@ -366,6 +369,18 @@ pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, 
         settle::await_lost_members(&mut flow).await;
     }
     continue_with_all(flow).await
+}
+
+/// Without a leader, no service can be read, but the projects and shares of the lost nodes are known.
+fn recovery(view: &ClusterView<'_>, lost: &BTreeSet<NodeName>) -> Plan {
+    let mut plan = rescue::recover(view, lost);
+    if !plan.is_empty() {
+        let unread = SwarmSnapshot::default();
+        let all = workloads::on_hosts(&unread, view.hosts, Some(view.inventory));
+        let off = lost.iter().filter(|node| !view.hosts.contains_key(node));
+        plan.warn(off.flat_map(|node| workloads::stranded(&all, &[], node)));
+    }
+    plan
 }
 
 /// Executes a plan. Managers of a locked swarm whose logs it opens get their key files without the lock meanwhile.

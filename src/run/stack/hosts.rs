@@ -5,22 +5,26 @@ use std::path::PathBuf;
 
 use skep_agent::facts::Support;
 use skep_agent::facts::hardware::Hardware;
+use skep_agent::facts::projects::Projects;
+use skep_agent::host::Fault;
 use skep_agent::resource::{Key, Observed, directory};
-use skep_docker::Member;
+use skep_docker::{Member, SwarmSnapshot};
+use skep_engine::{Api, SOCKET};
 use skep_exec::fleet::HostSession;
 use skep_gate::deployment::DeploymentFacts;
 use skep_gate::{Paths, Survey};
 use skep_inventory::model::NodeName;
 use skep_stack::hosts::{HostAnswer, Question, questions};
+use skep_stack::listeners::Listener;
 use skep_stack::plan::ServiceChange;
-use skep_stack::{listeners, plugins, trial};
+use skep_stack::{listeners, plugins, trial, workloads};
 
 use crate::run::nodes::connections::Connections;
 
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
-/// Adds the answers of the nodes to the facts, and those of the nodes `also`. Ignores nodes that do not answer.
+/// Adds the answers of the nodes to the facts, and those of the nodes `also`.
 pub(crate) async fn ask(
     connections: Connections<'_>,
     work: &[ServiceChange],
@@ -32,9 +36,11 @@ pub(crate) async fn ask(
     for node in also {
         questions.entry(node).or_default();
     }
-    let ask = async |session: &HostSession| Ok(look(session, questions[session.node()].clone()).await);
+    let ask = async |session: &HostSession| look(session, questions[session.node()].clone(), work).await;
     for (node, answer) in connections.on_nodes(|node| questions.contains_key(node), ask).await {
-        let Ok(Some((answer, hardware))) = answer else { continue };
+        let Some((answer, hardware)) = connections.note(&node, "the paths and ports", answer) else {
+            continue;
+        };
         facts.hardware.insert(node.clone(), hardware);
         facts.hosts.insert(node, answer);
     }
@@ -49,7 +55,10 @@ pub(crate) async fn survey(connections: Connections<'_>, paths: &Paths) -> BTree
         Ok(Survey { absent, hardware: found.facts.surroundings.hardware })
     };
     let answers = connections.on_nodes(|node| paths.contains_key(node), ask).await;
-    answers.into_iter().filter_map(|(node, survey)| Some((node, survey.ok()?))).collect()
+    answers
+        .into_iter()
+        .filter_map(|(node, survey)| connections.note(&node, "the bound paths", survey).map(|it| (node, it)))
+        .collect()
 }
 
 fn if_absent<E>(answer: (Key, Result<Observed, E>)) -> Option<PathBuf> {
@@ -60,18 +69,23 @@ fn if_absent<E>(answer: (Key, Result<Observed, E>)) -> Option<PathBuf> {
 }
 
 /// Looks for the paths on a node, and tries the volumes.
-async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, Hardware)> {
+async fn look(
+    session: &HostSession,
+    question: Question,
+    work: &[ServiceChange],
+) -> Result<(HostAnswer, Hardware), Fault> {
     let Question { paths, volumes } = question;
     let survey = session.survey(paths.into_iter().map(Key::Directory).collect());
     let script = [listeners::SCRIPT, plugins::SCRIPT].join("\n");
     let (survey, printed) = tokio::join!(survey, session.output_of(&script, MOST_PRINTED));
-    let (survey, printed) =
-        (survey.ok()?, printed.ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned()));
-    let listeners = printed.as_deref().map(listeners::read).unwrap_or_default();
+    let survey = survey?;
+    let printed = String::from_utf8_lossy(&printed?).into_owned();
+    let mut listeners = listeners::read(&printed);
+    listeners.extend(ports_of_projects(session, &survey.facts.surroundings.projects, work).await?);
     let volumes = match volumes.is_empty() {
         true => BTreeSet::new(),
         false => {
-            let printed = session.output_of(&trial::script(&volumes), MOST_PRINTED).await.ok()?;
+            let printed = session.output_of(&trial::script(&volumes), MOST_PRINTED).await?;
             trial::faults(&volumes, &String::from_utf8_lossy(&printed))
         }
     };
@@ -80,9 +94,35 @@ async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, 
         matches!(survey.facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
     };
     let (lacks_ip_vs, lacks_esp) = (lacks("IP_VS"), lacks("INET_ESP"));
-    let plugins = printed.as_deref().map(plugins::programs);
-    Some((
+    let plugins = Some(plugins::programs(&printed));
+    Ok((
         HostAnswer { missing, lacks_ip_vs, lacks_esp, listeners, plugins, volumes },
         survey.facts.surroundings.hardware,
     ))
+}
+
+/// The swarm knows only the ports of services. A stack that switches into the swarm gives up its own ones.
+async fn ports_of_projects(
+    session: &HostSession,
+    projects: &Projects,
+    work: &[ServiceChange],
+) -> Result<Vec<Listener>, Fault> {
+    let node = session.node();
+    let no_services = SwarmSnapshot::default();
+    let mut others = workloads::all(&no_services, [(node, projects)], None);
+    others.retain(|other| {
+        work.iter().any(|one| one.spec.ports().next().is_some() && one.spec.labels().stack() != other.stack())
+    });
+    if others.is_empty() {
+        return Ok(Vec::new());
+    }
+    let containers =
+        Api::new(session.dialer(SOCKET)).all_containers().await.map_err(|error| Fault::new(node, error))?;
+    let mut listeners = Vec::new();
+    for other in others {
+        let listener =
+            |port| Listener { port, program: format!("the project {}", other.name()), is_local: false };
+        listeners.extend(other.ports_on(node, &no_services, &containers).into_iter().map(listener));
+    }
+    Ok(listeners)
 }

@@ -6,6 +6,7 @@ use skep_exec::apply::backup::listed_snapshots;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::{PhaseName, Plan};
+use skep_stack::workloads;
 use skep_volumes::restore::{self, Restore, Route};
 use skep_volumes::snapshots::Listed;
 use skep_volumes::{Catalog, take_over};
@@ -71,7 +72,10 @@ pub(crate) async fn run(
     if plan == Plan::default() {
         flow.run.note(&format!("no service of the swarm waits for data of {lost}"));
     }
-    plan.warn(take_over::projects_left(&inventory, lost));
+    let all = workloads::all(&catalog.swarm, &catalog.projects, Some(&inventory));
+    if !answers {
+        plan.warn(workloads::stranded(&all, &catalog.swarm.members, lost));
+    }
     carry_out(&mut flow, wanted, plan, &parts).await;
     Ok(flow.end().await)
 }

@@ -9,11 +9,12 @@ use skep_plan::cluster::{Cause, DataRisk, Finding};
 use skep_stack::compose::{self, Note, ProjectService, Storage};
 use skep_stack::pins;
 use skep_stack::plan::advice;
+use skep_stack::workloads::Workload;
 
 use crate::Verdict;
 use crate::project::{ProjectChange, ProjectInput, Work};
 
-pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 11] = [
+pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 12] = [
     runs_once,
     has_its_data,
     keeps_anonymous_volumes,
@@ -24,6 +25,7 @@ pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdic
     has_external_parts,
     redefines_nothing,
     takes_no_name,
+    takes_no_port,
     warns_neighbours,
 ];
 
@@ -291,6 +293,29 @@ fn takes_no_name(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut
                 statement,
                 "choose another `container_name`",
             ));
+        }
+    }
+}
+
+/// The mesh has its ports at all addresses. Two projects may have the same port at different ones.
+fn takes_no_port(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let containers = &input.on_node.containers;
+    for service in change.starting() {
+        let held = Vec::from_iter(input.on_node.of_service(service).into_iter().flat_map(Container::ports));
+        for (_, port) in input.ports.iter().filter(|(key, port)| key == service.key && !held.contains(port)) {
+            let mut others =
+                input.workloads.iter().filter(|other| other.stack() != Some(&change.shown.stack));
+            let Some(owner) =
+                others.find(|other| other.ports_on(&change.node, input.swarm, containers).contains(port))
+            else {
+                continue;
+            };
+            let statement = format!("port {port} is used by {} on {}", owner.name(), change.node);
+            let finding = Finding::of_service(&service.name(), statement, "give one of the two another port");
+            match owner {
+                Workload::Project(_) => verdict.warnings.push(finding),
+                _ => verdict.refusals.push(finding),
+            }
         }
     }
 }

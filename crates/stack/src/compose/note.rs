@@ -86,6 +86,11 @@ impl Note {
         member.labels().pairs().filter_map(note).collect()
     }
 
+    /// That of a project of which only the name is known.
+    pub(crate) fn named(name: &str) -> Self {
+        Self { version: VERSION, name: name.to_owned(), services: BTreeMap::new(), storage: BTreeSet::new() }
+    }
+
     /// The value of that label.
     pub fn label(&self) -> String {
         Vec::from_iter(self.services.keys().cloned()).join(",")

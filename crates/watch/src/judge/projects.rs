@@ -2,33 +2,32 @@
 
 use skep_base::words::list;
 use skep_docker::SwarmSnapshot;
-use skep_inventory::model::NodeName;
 use skep_plan::cluster::{ClusterView, Finding, NextCommand};
 use skep_plan::rules::grouped;
-use skep_stack::compose::{self, Note, ProjectHealth};
+use skep_stack::compose::{self, ProjectHealth};
 use skep_stack::plan::of_stack;
+use skep_stack::workloads::{self, Project, Workload};
 
 use crate::{Problem, ProblemKind, Subject};
 
 /// How the services of all projects are. `swarm` is empty if no manager answers.
 pub fn project_services(view: &ClusterView<'_>, swarm: &SwarmSnapshot) -> Vec<ProjectHealth> {
     let mut all = Vec::new();
-    for (node, note) in on_hosts(view, swarm).filter(|(node, note)| successor(node, note, swarm).is_none()) {
-        all.extend(note.judge(node, &view.hosts[node].facts.surroundings.projects.containers));
-    }
-    for member in swarm.members.iter().filter(|member| member.is_down()) {
-        let node = NodeName::from(member.name());
-        if !view.hosts.contains_key(&node) {
-            let reason = format!("waits for {node}, which is down");
-            all.extend(Note::on_member(member).iter().flat_map(|note| note.judge_unread(&node, &reason)));
+    for project in projects(view, swarm).filter(|project| successor(project, swarm).is_none()) {
+        let Project { node, note, .. } = &project;
+        match project.health() {
+            Some(services) => all.extend(services),
+            None if compose::members(&note.name, swarm)
+                .iter()
+                .any(|member| member.name() == node.0 && member.is_down()) =>
+            {
+                all.extend(note.judge_unread(node, &format!("waits for {node}, which is down")));
+            }
+            // The status names a node that it cannot read.
+            None => {}
         }
     }
     all
-}
-
-/// Whether a project of the inventory is known not to be on its node.
-pub(super) fn is_missing(view: &ClusterView<'_>, project: &str, node: &NodeName) -> bool {
-    view.hosts.get(node).is_some_and(|host| Note::on_host(host).iter().all(|note| note.name != project))
 }
 
 pub(super) fn problems(
@@ -54,27 +53,26 @@ pub(super) fn problems(
             Finding::of(node, message, help),
         ));
     }
-    let moved = on_hosts(view, swarm)
-        .filter_map(|(node, note)| Some(((node, successor(node, &note, swarm)?), note.name)));
+    let moved = projects(view, swarm).filter_map(|project| {
+        let new = successor(&project, swarm)?;
+        Some(((project.node, new), project.note.name))
+    });
     for ((node, new), names) in grouped(moved) {
         let message = format!("{node} still has containers of {}, which {new} has taken over", list(&names));
-        let finding = Finding::fixed_by(node, message, NextCommand::up("removes them"));
+        let finding = Finding::fixed_by(&node, message, NextCommand::up("removes them"));
         problems.push(Problem::new(ProblemKind::Differs, Subject::Service(names[0].clone()), finding));
     }
     problems
 }
 
 /// A switch into the swarm that was killed leaves a note behind.
-fn on_hosts<'v>(view: &ClusterView<'v>, swarm: &SwarmSnapshot) -> impl Iterator<Item = (&'v NodeName, Note)> {
-    let all = view
-        .hosts
-        .iter()
-        .flat_map(|(node, host)| Note::on_host(host).into_iter().map(move |note| (node, note)));
-    all.filter(|(_, note)| of_stack(&swarm.services, &note.name).next().is_none())
+fn projects<'v>(view: &ClusterView<'v>, swarm: &'v SwarmSnapshot) -> impl Iterator<Item = Project<'v>> {
+    let all = workloads::on_hosts(swarm, view.hosts, None).into_iter().filter_map(Workload::into_project);
+    all.filter(|project| of_stack(&swarm.services, &project.note.name).next().is_none())
 }
 
 /// The node that has taken a project over while this one was away.
-fn successor<'s>(node: &NodeName, note: &Note, swarm: &'s SwarmSnapshot) -> Option<&'s str> {
+fn successor<'s>(Project { node, note, .. }: &Project<'_>, swarm: &'s SwarmSnapshot) -> Option<&'s str> {
     match compose::members(&note.name, swarm)[..] {
         [only] if only.name() != node.0 => Some(only.name()),
         _ => None,

@@ -23,6 +23,7 @@ use skep_stack::convert::Stack;
 use skep_stack::load::Project;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Images, Options, ServiceAction, StackPlan};
+use skep_stack::workloads;
 use skep_volumes::{Catalog, folders};
 
 use super::{executor, on_node};
@@ -89,7 +90,8 @@ impl<'a> Planner<'a> {
         let input = ProjectInput::new(on_node, swarm, connections.run.inventory);
         let catalog = self.catalog(&change.unsure_data(on_node, &input.layout)).await;
         let elsewhere = elsewhere.into_values().flatten().collect();
-        let decision = change.decide(&ProjectInput { elsewhere, catalog, local, ..input });
+        let decision =
+            change.decide(&ProjectInput { elsewhere, catalog, local, ports: self.ports(), ..input });
         let mut shown = decision.plan().shown.clone();
         let mut transfers = Vec::new();
         if let Some(manager) = self.manager
@@ -109,6 +111,13 @@ impl<'a> Planner<'a> {
         shown.join_findings();
         let change = if shown.problems.is_empty() { decision.allowed() } else { None };
         Ok((shown, change.map(|change| ProjectWork { change, transfers })))
+    }
+
+    fn ports(&self) -> Vec<(String, String)> {
+        let services = self.read.1.services.iter();
+        services
+            .flat_map(|service| service.spec().ports().map(|port| (service.key.clone(), port.to_string())))
+            .collect()
     }
 
     async fn document(&self) -> Result<Document, Failure> {
@@ -172,12 +181,11 @@ impl<'a> Planner<'a> {
     /// The other nodes that answer, and have the project or its label, with its containers.
     async fn other_nodes(&self) -> BTreeMap<NodeName, Vec<Container>> {
         let name = &self.named.name;
+        let all = workloads::on_hosts(self.swarm, &self.connections.fleet.hosts, None);
         let labelled = compose::members(name, self.swarm);
         let has_it = |node: &NodeName| {
-            let mut notes = self.connections.fleet.hosts.get(node).into_iter().flat_map(Note::on_host);
-            node != self.node
-                && (notes.any(|note| note.name == *name)
-                    || labelled.iter().any(|member| member.name() == node.0))
+            let runs_there = all.iter().any(|one| one.stack() == Some(name) && one.home() == Some(node));
+            node != self.node && (runs_there || labelled.iter().any(|member| member.name() == node.0))
         };
         let list = async |_: &_, api: &Api| {
             let mut containers = api.all_containers().await?;
@@ -185,7 +193,11 @@ impl<'a> Planner<'a> {
             Ok(containers)
         };
         let answers = Box::pin(image::ask_engines(self.connections, has_it, list)).await;
-        answers.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect()
+        let what = format!("the containers of {name}");
+        answers
+            .into_iter()
+            .filter_map(|(node, answer)| self.connections.note(&node, &what, answer).map(|it| (node, it)))
+            .collect()
     }
 
     async fn catalog(&self, names: &[String]) -> Catalog {
