@@ -9,6 +9,7 @@ use skep_event::{Command, Event, NodeSummary, Outcome, Summary};
 use skep_exec::apply::{Accounts, millis};
 use skep_inventory::model::NodeName;
 use skep_inventory::nearest;
+use skep_plan::checks::statement;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::CONTROLLER;
 
@@ -101,8 +102,7 @@ impl End<'_> {
     /// Why a node is not as planned. None if no finding names it.
     fn fault(&self, node: &NodeName) -> Option<Fault> {
         let finding = self.findings.iter().find(|finding| finding.nodes.contains(node))?;
-        let cause = finding.message.strip_prefix(&format!("{node}: ")).unwrap_or(&finding.message);
-        Some(Fault::new(node, cause).help(finding.help()))
+        Some(Fault::new(node, statement::about(node, finding)).help(finding.help()))
     }
 }
 

@@ -14,7 +14,6 @@ pub(super) mod storage;
 use std::borrow::Cow;
 
 use skep_agent::resource::daemon;
-use skep_inventory::model::NodeName;
 use skep_plan::rules::InspectedHost;
 use skep_plan::rules::engine_options::{self, Options};
 
@@ -69,12 +68,6 @@ fn removal(subject: &InspectedHost<'_>, option: &str) -> String {
         Some(flag) => format!("remove `{flag}` from the engine's unit ({WHERE})"),
         None => format!("remove `{option}` from {}", configured_in(subject, option)),
     }
-}
-
-/// A plan's message about a node, without the node's name at the beginning. Reports show the name separately.
-pub(super) fn without_name<'a>(message: &'a str, name: &NodeName) -> &'a str {
-    let rest = message.strip_prefix(&name.0);
-    rest.and_then(|rest| rest.strip_prefix(": ").or_else(|| rest.strip_prefix(' '))).unwrap_or(message)
 }
 
 /// The command that makes the engine read its options again.

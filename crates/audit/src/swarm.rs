@@ -11,15 +11,14 @@ pub(super) mod spread;
 pub(super) mod underlay;
 
 use skep_inventory::model::NodeName;
+use skep_plan::checks::statement;
 use skep_plan::cluster::{Finding, Severity};
 
 pub use spread::PLACES;
 
-use super::engine::without_name;
-
 /// A plan's finding about a node, as an audit reports it.
 fn of_node(finding: Finding, name: &NodeName, severity: Severity) -> Finding {
-    Finding { message: without_name(&finding.message, name).to_owned(), severity, ..finding }
+    Finding { message: statement::about(name, &finding).to_owned(), service: None, severity, ..finding }
 }
 
 /// The source of members, roles and managers, for evidence.

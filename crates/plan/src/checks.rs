@@ -4,3 +4,4 @@ pub mod due;
 pub mod engines;
 pub mod name_servers;
 pub mod shares;
+pub mod statement;

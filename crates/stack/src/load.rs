@@ -80,8 +80,11 @@ impl Project {
     /// Makes an error of each variable that is not set.
     pub fn refuse_unset(&mut self, help: &str) {
         for problem in &mut self.problems {
-            if let Some(variable) = problem.message.strip_suffix(variables::UNSET) {
-                (problem.message, problem.severity) = (format!("{variable}is not set"), Severity::Error);
+            if let Some((name, _)) =
+                self.sources.unset.iter().find(|(_, warning)| warning.message == problem.message)
+            {
+                problem.message = format!("the variable `{name}` is not set");
+                problem.severity = Severity::Error;
                 problem.help = Some(help.into());
             }
         }
@@ -257,7 +260,13 @@ impl Loader {
                 self.problems.push(Diagnostic::error(root, "this is not a compose file", help));
             }
             self.choose_name(root, folder);
-            variables::substitute(root, text, &|name| self.variables.get(name).cloned(), &mut self.problems);
+            let unset = variables::substitute(
+                root,
+                text,
+                &|name| self.variables.get(name).cloned(),
+                &mut self.problems,
+            );
+            self.sources.unset.extend(unset);
             for section in root.entries_mut().iter_mut().filter(|section| !section.key.starts_with("x-")) {
                 let expand = if section.key == "services" { long_form::service } else { long_form::resource };
                 for entry in section.value.entries_mut() {

@@ -16,6 +16,8 @@ pub struct Sources {
     files: Vec<Source>,
     /// Also the files that were not there.
     pub(super) asked: BTreeSet<PathBuf>,
+    /// The variables that they use and that are not set, each with its warning.
+    pub(super) unset: Vec<(String, Diagnostic)>,
 }
 
 /// A file of a project.

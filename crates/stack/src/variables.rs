@@ -13,13 +13,15 @@ const MAX_PROBLEMS: usize = 1000;
 /// Returns the value of a variable, or None if it is not set.
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// The end of the warning about a variable without a value.
-pub(super) const UNSET: &str = "is not set, so it is empty here";
-
 /// Replaces the variables in all values of a file, except below top-level `x-` keys, which have no effect themselves.
-/// Adds problems to `problems`.
-pub(super) fn substitute(node: &mut Yaml, source: &str, lookup: Lookup<'_>, problems: &mut Vec<Diagnostic>) {
-    let mut substitution = Substitution { source, lookup, problems };
+/// Adds problems to `problems`. Returns each variable that is not set, with its warning.
+pub(super) fn substitute(
+    node: &mut Yaml,
+    source: &str,
+    lookup: Lookup<'_>,
+    problems: &mut Vec<Diagnostic>,
+) -> Vec<(String, Diagnostic)> {
+    let mut substitution = Substitution { source, lookup, problems, unset: Vec::new() };
     match &mut node.value {
         Value::Map(entries) => {
             let used = entries.iter_mut().filter(|entry| !entry.key.starts_with("x-"));
@@ -27,12 +29,14 @@ pub(super) fn substitute(node: &mut Yaml, source: &str, lookup: Lookup<'_>, prob
         }
         _ => substitution.node(node),
     }
+    substitution.unset
 }
 
 struct Substitution<'a> {
     source: &'a str,
     lookup: Lookup<'a>,
     problems: &'a mut Vec<Diagnostic>,
+    unset: Vec<(String, Diagnostic)>,
 }
 
 impl Substitution<'_> {
@@ -53,6 +57,9 @@ impl Substitution<'_> {
         let (replaced, faults) = expand(text, self.lookup);
         for fault in faults.into_iter().take(MAX_PROBLEMS) {
             let place = self.find(fault.written(), place);
+            if let VariableProblem::Unset { name, .. } = &fault {
+                self.unset.push((name.clone(), fault.clone().at(&place)));
+            }
             self.problems.push(fault.at(&place));
         }
         replaced
@@ -102,7 +109,7 @@ impl VariableProblem {
         match self {
             Self::Unset { name, .. } => Diagnostic::warning(
                 place,
-                format!("the variable `{name}` {UNSET}"),
+                format!("the variable `{name}` is not set, so it is empty here"),
                 format!("set it in the environment or in `.env`, or write a default: `${{{name}:-value}}`"),
             ),
             Self::Required { name, message, .. } => {

@@ -120,16 +120,6 @@ fn table(check: &Check, cases: Vec<(Audited, &str)>) {
 }
 
 #[test]
-fn names_are_said_once() {
-    let name = NodeName::from("n1");
-    for (message, expected) in
-        [("n1 is down", "is down"), ("n1: full", "full"), ("n10 is down", "n10 is down"), ("is n1", "is n1")]
-    {
-        assert_eq!(without_name(message, &name), expected);
-    }
-}
-
-#[test]
 fn releases_with_known_faults() {
     let said =
         |version| healthy().facts("n1", |facts| facts.engine = engine(version)).said(&FAULTS).join("\n");

@@ -33,10 +33,15 @@ impl Executor<'_> {
         let text = filled(text, values);
         let change = hook::Change { id, node: node.0.clone(), text, script: None, limit };
         let done = self.change(node, &Change::Hook(change)).await;
-        done.map(drop).map_err(|fault| match fault.what.starts_with("hook ") {
-            true => Fault::new(node, format!("{name}: {}", fault.cause)).help(help),
-            false => fault,
-        })
+        // A lost connection has its own help.
+        let is_connected = self.session(node).is_ok_and(|session| !session.is_gone());
+        match done {
+            Ok(_) => Ok(()),
+            Err(fault) if is_connected => {
+                Err(Fault::new(node, format!("{name}: {}", fault.cause)).help(help))
+            }
+            Err(fault) => Err(fault),
+        }
     }
 }
 

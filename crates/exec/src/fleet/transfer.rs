@@ -4,7 +4,7 @@ use skep_agent::host::{Fault, hex};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::failure::Bootstrap;
-use super::remote::{Channel, Exit, Output};
+use super::remote::{Channel, Exit, Output, Status};
 use super::script::Program;
 use super::session::HostSession;
 
@@ -31,7 +31,7 @@ impl HostSession {
         drop(input);
         let mut printed = String::new();
         let _ = output.take(64 << 20).read_to_string(&mut printed).await;
-        self.success(exit).await.map(|()| printed)
+        self.success(self.end(exit).await?).map(|()| printed)
     }
 
     /// The agent's answer to a question of [`skep_agent::server::ask`]. None for "no", and if it is not known.
@@ -47,6 +47,16 @@ impl HostSession {
         most: u64,
         to: &mut (impl AsyncWrite + Unpin),
     ) -> Result<(), Fault> {
+        self.success(self.run_script(script, most, to).await?)
+    }
+
+    /// The same for a caller that reads the errors of the script itself.
+    pub(crate) async fn run_script(
+        &self,
+        script: &str,
+        most: u64,
+        to: &mut (impl AsyncWrite + Unpin),
+    ) -> Result<Status, Fault> {
         let script = perl_text(script.as_bytes());
         let program = format!("open STDIN, '<', '/dev/null'; exec 'sh', '-c', {script}; exit 127");
         let started = self.start_perl(&[program.as_bytes()]).await;
@@ -55,7 +65,7 @@ impl HostSession {
         if copied.map_err(|error| Fault::new(self.node(), error))? > most {
             return Err(Fault::new(self.node(), format!("a script there prints more than {most} bytes")));
         }
-        self.success(exit).await
+        self.end(exit).await
     }
 
     /// Writes a file that only root can read.
@@ -76,7 +86,7 @@ impl HostSession {
         );
         let started = self.start_perl(&[program.as_bytes(), content]).await;
         let (_output, exit) = started.map_err(|error| Fault::new(self.node(), error))?;
-        self.success(exit).await
+        self.success(self.end(exit).await?)
     }
 
     /// Starts the host's own perl with the agent's rights, and sends it these parts of its program.
@@ -91,8 +101,11 @@ impl HostSession {
         Ok((output, exit))
     }
 
-    async fn success(&self, mut exit: Box<dyn Exit>) -> Result<(), Fault> {
-        let status = exit.wait().await.map_err(|error| Fault::new(self.node(), error))?;
+    async fn end(&self, mut exit: Box<dyn Exit>) -> Result<Status, Fault> {
+        exit.wait().await.map_err(|error| Fault::new(self.node(), error))
+    }
+
+    fn success(&self, status: Status) -> Result<(), Fault> {
         let cause = match status.code {
             Some(0) => return Ok(()),
             Some(code) => &format!("ended with exit code {code}: {}", status.stderr.trim()),

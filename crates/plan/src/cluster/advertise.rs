@@ -131,14 +131,10 @@ pub fn moved(node: &Node, interfaces: &[Interface], advertised: &str) -> Option<
         }
         _ => return None,
     };
-    Some(Finding::of(
-        &node.name,
-        format!("{} advertises {ip}, {cause}", node.name),
-        format!(
-            "give the host {ip} back; or write its new address to `advertise:` of {}, and run `skep up`",
-            node.name
-        ),
-    ))
+    Some(Finding::that(&node.name, format!("advertises {ip}, {cause}")).remedy(format!(
+        "give the host {ip} back; or write its new address to `advertise:` of {}, and run `skep up`",
+        node.name
+    )))
 }
 
 /// The host's own addresses with their networks, without those of container interfaces.

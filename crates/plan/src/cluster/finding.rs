@@ -131,6 +131,18 @@ impl Finding {
         Self::of_service(subject, statement, help)
     }
 
+    /// An error on a node: `n2: its disk is full`.
+    pub(crate) fn on_node(node: &NodeName, statement: impl Into<String>, help: impl Into<String>) -> Self {
+        Self::of_subject(&node.0, statement, help).about([node.clone()])
+    }
+
+    /// An error in which a node is the subject of the sentence: `n2 is down`.
+    pub(crate) fn that(node: &NodeName, statement: impl Into<String>) -> Self {
+        let about = AboutService { name: node.0.clone(), statement: statement.into() };
+        let message = format!("{node} {}", about.statement);
+        Self { service: Some(Box::new(about)), ..Self::error(message).about([node.clone()]) }
+    }
+
     /// An error about one node, which a command fixes.
     pub fn fixed_by(node: &NodeName, message: impl Into<String>, next: NextCommand) -> Self {
         Self::error(message).about([node.clone()]).then_run(next)

@@ -244,15 +244,14 @@ impl Health {
         if let Some(cause) = membership.causes.get(name) {
             return Some(cause.clone());
         }
-        let (message, help) = match self.member(name) {
-            None => (
-                format!("{name} is {}", missing_node(node, membership).why),
-                remedy_like(name, &name.0, membership),
-            ),
+        let (statement, help) = match self.member(name) {
+            None => {
+                (format!("is {}", missing_node(node, membership).why), remedy_like(name, &name.0, membership))
+            }
             Some(member) if member.state != "ready" => (
                 match member.state.as_str() {
-                    "unknown" => format!("{name} is not ready: the leader has not heard from it yet"),
-                    state => format!("{name} is {state}, not ready"),
+                    "unknown" => "is not ready: the leader has not heard from it yet".to_owned(),
+                    state => format!("is {state}, not ready"),
                 },
                 match membership.obstacles.contains_key(name) {
                     true => remedy_like(name, &name.0, membership),
@@ -266,18 +265,20 @@ impl Health {
                 },
             ),
             Some(member) if member.role != node.role => {
-                let message = format!("{name} is a {}, not a {}", member.role, node.role);
+                let statement = format!("is a {}, not a {}", member.role, node.role);
                 return Some(
-                    Finding::of(name, message, "run `skep up`").cured_by(NextCommand::up("changes its role")),
+                    Finding::that(name, statement)
+                        .remedy("run `skep up`")
+                        .cured_by(NextCommand::up("changes its role")),
                 );
             }
-            Some(NodeHealth { reachability: Some(seen), .. }) if seen != "reachable" => (
-                format!("the other managers see {name} as {seen}"),
-                format!("check that they and {name} reach each other on 2377/tcp"),
-            ),
+            Some(NodeHealth { reachability: Some(seen), .. }) if seen != "reachable" => {
+                let help = format!("check that they and {name} reach each other on 2377/tcp");
+                return Some(Finding::of(name, format!("the other managers see {name} as {seen}"), help));
+            }
             Some(_) => return None,
         };
-        Some(Finding::of(name, message, help))
+        Some(Finding::that(name, statement).remedy(help))
     }
 }
 

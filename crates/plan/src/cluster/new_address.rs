@@ -47,13 +47,14 @@ impl NewAddress {
 
     /// The finding for this node.
     pub fn finding(&self, Node { name, .. }: &Node) -> Finding {
-        let message = |now: &str| format!("{name} has {now}, but the swarm knows it as {}", self.old);
+        let has =
+            |now: &str| Finding::that(name, format!("has {now}, but the swarm knows it as {}", self.old));
         match &self.new {
             Ok(new) => {
                 let next = NextCommand::up("gives the swarm the new addresses and keeps all that it holds");
-                Finding::fixed_by(name, message(&format!("the address {new}")), next)
+                has(&format!("the address {new}")).then_run(next)
             }
-            Err(first) => Finding::of(name, message("a new address"), format!("{first}; then run `skep up`")),
+            Err(first) => has("a new address").remedy(format!("{first}; then run `skep up`")),
         }
     }
 }

@@ -119,7 +119,7 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
                         host.facts.surroundings.hardware.disks.iter().all(|it| it.at != *at)
                     });
                     let findings = if is_new { &mut draft.plan.refusals } else { &mut draft.plan.problems };
-                    findings.push(Finding::of(name, format!("{name}: {message}"), help));
+                    findings.push(Finding::on_node(name, message, help));
                 }
             }
         }

@@ -32,7 +32,7 @@ pub(super) fn compare_all(view: &ClusterView<'_>, draft: &mut Draft) {
 /// Plans one host: compares what it has with what it should have.
 fn compare(node: &Node, host: &Host, view: &ClusterView<'_>, draft: &mut Draft) {
     let name = &node.name;
-    let about = |Problem { message, help }| Finding::of(name, format!("{name}: {message}"), help);
+    let about = |Problem { message, help }| Finding::on_node(name, message, help);
     let texts = Texts::new(&view.inventory.templates, node);
     let (mut resources, problem) = desire::resources(view.inventory, node, host, &view.choices, &texts);
     resources.extend(wait_for_dns::wanted(view, host).map(|dropin| (PhaseName::Files, dropin)));
@@ -97,9 +97,7 @@ fn judge_shares(view: &ClusterView<'_>, node: &Node, host: &Host, exports_change
         false => Vec::new(),
     };
     let dangers = shares::judge(view.inventory, node, host, |subject| nfs::dangers(subject, exports_change));
-    let named = |finding: &Finding| {
-        Finding::of(&node.name, format!("{}: {}", node.name, finding.message), finding.help())
-    };
+    let named = |finding: &Finding| Finding::on_node(&node.name, &finding.message, finding.help());
     plan.warn(dangers.iter().filter(|danger| !refused.contains(danger)).map(named));
     plan.refusals.extend(refused.iter().map(named));
 }

@@ -49,7 +49,7 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
                     draft.add(phase, name, Action::Change(change));
                 }
                 Err(Problem { message, help }) if is_chosen => {
-                    draft.plan.refusals.push(Finding::of(name, format!("{name}: {message}"), help));
+                    draft.plan.refusals.push(Finding::on_node(name, message, help));
                 }
                 _ => {}
             }

@@ -55,7 +55,7 @@ pub fn plan(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
         match HostPurge::new(&wishes, node, host).and_then(|purge| purge.add_to(&mut phases)) {
             Ok(remains) => warnings.extend(remains),
             Err(Problem { message, help }) => {
-                refusals.push(Finding::of(&node.name, format!("{}: {message}", node.name), help));
+                refusals.push(Finding::on_node(&node.name, message, help));
             }
         }
     }

@@ -23,7 +23,7 @@ pub(super) fn refusal(node: &Node, host: &Host, has_steps: impl Fn(PhaseName) ->
     let disk = &host.facts.storage;
     let (cause, help) = unusable(disk).or_else(|| has_steps(Packages).then(|| noexec(disk)).flatten())?;
     let name = &node.name;
-    Some(Finding::of(name, format!("{name}: {cause}"), help))
+    Some(Finding::on_node(name, cause, help))
 }
 
 /// The cause and the help.

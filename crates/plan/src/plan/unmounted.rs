@@ -58,9 +58,9 @@ fn is_connected(host: &Host, path: &Path) -> bool {
 fn refusal(node: &Node, what: &str, unmounted: &Unmounted) -> Finding {
     let (Unmounted { at, source, by }, (mount, removal)) = (unmounted, unmounted.advice());
     let (name, at) = (&node.name, at.display());
-    Finding::of(
+    Finding::on_node(
         name,
-        format!("{name}: the disk for {what} is missing: {source} is not mounted at {at} ({by})"),
+        format!("the disk for {what} is missing: {source} is not mounted at {at} ({by})"),
         format!("connect it and run `{mount}` on {name}; if it is gone for good, {removal}"),
     )
 }

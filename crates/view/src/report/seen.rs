@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_agent::host::Fault;
 use skep_event::{Command, Event};
 use skep_inventory::model::NodeName;
+use skep_plan::checks::statement;
 use skep_plan::cluster::{Finding, Obstacles};
 
 /// The nodes of a run.
@@ -85,15 +86,18 @@ impl Nodes {
 
     pub(super) fn note_shown(&mut self, findings: &[Finding]) {
         let is_shown = |(node, fault): &(&NodeName, &Fault)| {
-            findings.iter().any(|it| it.nodes.contains(node) && it.message.contains(&fault.to_string()))
+            findings
+                .iter()
+                .any(|it| it.nodes.contains(node) && it.evidence.iter().any(|seen| seen.text == fault.cause))
         };
         self.shown = self.unreachable.iter().filter(is_shown).map(|(node, _)| node.clone()).collect();
     }
 
     /// Whether the fault of a node only repeats a finding.
     pub(super) fn has_shown(&self, node: &NodeName, fault: &Fault) -> bool {
-        let is_same =
-            |finding: &Finding| finding.nodes.contains(node) && finding.message.ends_with(&fault.cause);
+        let is_same = |finding: &Finding| {
+            finding.nodes.contains(node) && statement::about(node, finding) == fault.cause
+        };
         self.shown.contains(node) || self.differences.iter().any(is_same)
     }
 

@@ -106,7 +106,9 @@ impl Status {
             let lines =
                 [down.message.clone(), fault.to_string()].into_iter().chain(risk.map(|it| it.message));
             let help = fault.help.clone().unwrap_or_else(|| down.help());
-            merged.push(Finding::of(node, Vec::from_iter(lines).join("\n"), help));
+            merged.push(
+                Finding::of(node, Vec::from_iter(lines).join("\n"), help).seen(&fault.what, &fault.cause),
+            );
         }
         let commit = take(ProblemKind::DeployFailed, Subject::Swarm);
         if !self.findings.is_empty() {

@@ -67,7 +67,9 @@ fn kind(finding: &Finding) -> Option<String> {
 
 fn with_all_subjects(same: &[Finding]) -> Finding {
     let mut all = same[0].clone().about(distinct(same.iter().flat_map(|one| one.nodes.clone())));
-    if let Some(first) = &all.service {
+    if let Some(first) = &all.service
+        && same.iter().any(|one| one.message != all.message)
+    {
         let subjects = distinct(same.iter().flat_map(|one| &one.service).map(|subject| &subject.name));
         all.message = format!("{}: {}", list(&subjects), first.statement);
     }

@@ -12,7 +12,7 @@ use skep_inventory::model::NodeName;
 use tokio::time::timeout;
 
 use super::MOST_PRINTED;
-use crate::fleet::HostSession;
+use crate::fleet::{HostSession, Status};
 
 /// What a node knew about its backups when it last wrote to its repository.
 ///
@@ -111,10 +111,7 @@ pub async fn write_part(
     path: &str,
     to: &mut tokio::fs::File,
 ) -> Result<(), Fault> {
-    reader
-        .copy_output(&command(of, &["dump", id, path], super::LIMIT), u64::MAX, to)
-        .await
-        .map_err(|fault| explained(of, &fault))
+    explained(of, reader.run_script(&command(of, &["dump", id, path], super::LIMIT), u64::MAX, to).await)
 }
 
 async fn read(
@@ -124,7 +121,9 @@ async fn read(
     seconds: u64,
     most: u64,
 ) -> Result<Vec<u8>, Fault> {
-    reader.output_of(&command(of, arguments, seconds), most).await.map_err(|fault| explained(of, &fault))
+    let mut printed = Vec::new();
+    explained(of, reader.run_script(&command(of, arguments, seconds), most, &mut printed).await)
+        .map(|()| printed)
 }
 
 fn command(of: &NodeName, arguments: &[&str], seconds: u64) -> String {
@@ -132,8 +131,12 @@ fn command(of: &NodeName, arguments: &[&str], seconds: u64) -> String {
     format!("timeout -v -s KILL {seconds} {PROGRAM} backup restic {}", words.join(" "))
 }
 
-fn explained(of: &NodeName, fault: &Fault) -> Fault {
-    let printed = fault.cause.strip_prefix("ended with exit code").and_then(|rest| rest.split_once(": "));
-    let cause = restic_cause(printed.map_or(&fault.cause, |(_, printed)| printed));
-    restic_fault(format!("the backups of {of}"), &cause)
+fn explained(of: &NodeName, ended: Result<Status, Fault>) -> Result<(), Fault> {
+    let cause = match ended {
+        Ok(Status { code: Some(0), .. }) => return Ok(()),
+        Ok(Status { code: Some(_), stderr }) => restic_cause(stderr.trim()),
+        Ok(Status { code: None, .. }) => "the connection was lost".to_owned(),
+        Err(fault) => fault.cause,
+    };
+    Err(restic_fault(format!("the backups of {of}"), &cause))
 }

@@ -40,8 +40,7 @@ pub(in super::super) fn arrange(view: &ClusterView<'_>, Draft { phases, plan }: 
         plan.warn(rootless(node, host).into_iter().chain(snap_beside_engine(node, host)));
         plan.refusals.extend(forgetful_root(view, node, host, &of(node, phases)));
         for Obstacle { stops, problem } in obstacles(view, host, &of(node, phases)) {
-            let message = format!("{node}: {}", problem.message);
-            let finding = Finding::of(node, message, problem.help);
+            let finding = Finding::on_node(node, problem.message, problem.help);
             // The resource of the unit may have reported the same problem already.
             plan.problems.retain(|known| *known != finding);
             let runs = matches!(host.facts.engine, Engine::Running(_) | Engine::Silent { .. });

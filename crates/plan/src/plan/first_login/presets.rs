@@ -41,7 +41,7 @@ pub(in crate::plan) fn preset_passwords(view: &ClusterView<'_>) -> Vec<Finding> 
             true => format!("`skep up` replaces it, unless you change it first: {help}"),
             false => help,
         };
-        Finding::of(&node.name, format!("{}: {message}", node.name), help)
+        Finding::on_node(&node.name, message, help)
     };
     view.seen().flat_map(|(node, host)| users(host).map(move |user| finding(node, user))).collect()
 }

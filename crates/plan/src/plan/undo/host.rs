@@ -50,7 +50,7 @@ impl<'a> HostUndo<'a> {
             Some(Ok(observed)) => observed,
             Some(Err(fault)) => {
                 let help = fault.help.as_deref().unwrap_or("run the undo again");
-                self.failed.push(Finding::of(node, format!("{node}: {fault}"), help));
+                self.failed.push(Finding::on_node(node, fault.to_string(), help));
                 return None;
             }
             None => unreachable!("all that an undo may ask for was observed: {:?}", back.key()),
