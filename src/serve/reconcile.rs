@@ -108,7 +108,9 @@ impl Reconciler {
 pub(crate) async fn run(common: &Common, scope: Scope) -> Result<u8, Failure> {
     let reconciler = Reconciler::new(common, scope)?;
     lease::release(&reconciler.installation.node).await;
-    if reconciler.manager.task_snapshot().await.is_ok_and(|swarm| is_shut_down(&swarm)) {
+    let swarm =
+        reconciler.manager.task_snapshot().await.map_err(|error| Failure::new(exit::UNREACHABLE, &error))?;
+    if is_shut_down(&swarm) {
         reconciler.say("commits and images wait until `skep start`");
         return Ok(exit::OK);
     }

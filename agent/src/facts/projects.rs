@@ -71,8 +71,15 @@ impl Projects {
         for container in Container::all(&get("/containers/json?all=true")?) {
             let Some(mut own) = ProjectContainer::of(&container) else { continue };
             if let Some(owner) = container.network_owner() {
-                own.is_cut_off =
-                    ContainerFile(&details(&own.id)?).has_started_before(ContainerFile(&details(owner)?));
+                match (details(&own.id), details(owner)) {
+                    (Ok(guest), Ok(host)) => {
+                        own.is_cut_off = ContainerFile(&guest).has_started_before(ContainerFile(&host))
+                    }
+                    // One container that hangs says nothing about the others.
+                    (Err(cause), _) | (_, Err(cause)) => {
+                        own.status = format!("its state is not known: {cause}")
+                    }
+                }
             }
             found.containers.push(own);
         }

@@ -37,6 +37,8 @@ pub struct Question {
 /// How much of a folder is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Depth {
+    /// Enough to know whether it exists.
+    Nothing,
     /// Enough to know whether it is empty.
     FirstFile,
     /// All of it.
@@ -84,7 +86,12 @@ fn answer(host: &Host, question: &Question) -> io::Result<Answer> {
     let table = measure::mount_table()?;
     let find = |name: &str, depth| {
         let Some(path) = path_of(name, &volumes)? else { return Ok(None) };
-        measure::contents(path, if depth == Depth::All { u64::MAX } else { 1 }, &table)
+        let most = match depth {
+            Depth::Nothing => 0,
+            Depth::FirstFile => 1,
+            Depth::All => u64::MAX,
+        };
+        measure::contents(path, most, &table)
     };
     let mut measured = BTreeMap::new();
     for (name, &depth) in &question.measure {

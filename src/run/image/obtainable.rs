@@ -16,7 +16,7 @@ use super::resolve::registries;
 use super::{ask_engines, reach, stored};
 use crate::run::nodes::connections::Connections;
 
-/// Why nodes cannot get images, by node and image. Nothing is known of a node that does not answer.
+/// Why nodes cannot get images, by node and image.
 pub(crate) async fn obstacles(
     connections: Connections<'_>,
     manager: &Manager,
@@ -29,11 +29,11 @@ pub(crate) async fn obstacles(
     )
     .await;
     let of_node = async |(node, images): (_, Result<Vec<super::Stored>, _>)| {
-        let lacks = |it: &&ImageQuestion| {
-            it.new_store.is_some() || !images.iter().flatten().any(|own| own.is(&it.image))
-        };
+        let Some(images) = connections.note(&node, "the images", images) else { return Vec::new() };
+        let lacks =
+            |it: &&ImageQuestion| it.new_store.is_some() || !images.iter().any(|own| own.is(&it.image));
         let mut found = Vec::new();
-        for it in all.iter().filter(|it| it.node == node && images.is_ok()).filter(lacks) {
+        for it in all.iter().filter(|it| it.node == node).filter(lacks) {
             found.extend(
                 obstacle(connections, manager, it)
                     .await

@@ -88,7 +88,8 @@ async fn here(run: &Run<'_>, origin: &Origin, digest: &str) -> Result<Resolved, 
 pub(super) async fn registries(connections: Connections<'_>, manager: &Manager) -> Registries {
     let session =
         connections.run.inventory.managers().find_map(|node| connections.fleet.sessions.get(&node.name));
-    Registries::of_engine(&manager.api().info().await.unwrap_or_default()).with_certificates_of(session).await
+    let info = connections.run.unread.note("the mirrors of registries", manager.api().info().await);
+    Registries::of_engine(&info.unwrap_or_default()).with_certificates_of(session).await
 }
 
 /// Asks about the images that the manager cannot look up: the nodes may have no line.

@@ -243,9 +243,12 @@ fn lacks_engine(connections: Connections<'_>, (project, _): &(Project, Stack)) -
 async fn without_swarm(connections: Connections<'_>, read: &(Project, Stack)) -> Option<StackPlan> {
     let swarm = SwarmSnapshot::default();
     let planner = Planner::of(connections, connections.run.inventory, None, &swarm, read)?;
-    let (shown, _) =
-        planner.plan(Resolve::Never, &Options { prune: true, ..Options::default() }).await.ok()?;
-    Some(shown)
+    if lacks_engine(connections, read) {
+        return None;
+    }
+    let planned = planner.plan(Resolve::Never, &Options { prune: true, ..Options::default() }).await;
+    let what = format!("the project {}", read.0.name);
+    connections.run.unread.note(&what, planned.map_err(|failure| failure.text())).map(|(shown, _)| shown)
 }
 
 /// What skep intends for a stack that it cannot compare with a swarm. In a new swarm, it creates all services.

@@ -104,7 +104,7 @@ async fn is_served(
         return true;
     }
     if let Some(manager) = manager::of(connections.run, connections.fleet)
-        && let Ok(swarm) = manager.task_snapshot().await
+        && let Some(swarm) = connections.run.unread.note("the published ports", manager.task_snapshot().await)
         && swarm.services.iter().any(|service| service.ports().any(fits))
     {
         return true;

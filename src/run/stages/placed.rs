@@ -108,7 +108,7 @@ pub(crate) async fn foreseen_restarts(flow: &Workflow<'_>, plan: &Plan) -> Optio
         return None;
     }
     let manager = manager::of(&flow.run, &flow.fleet)?;
-    let swarm = manager.snapshot().await.ok()?;
+    let swarm = flow.run.unread.note("which services get new files", manager.snapshot().await)?;
     let stale = changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)).collect();
     let services = services_with(&stale, &swarm);
     if services.is_empty() {

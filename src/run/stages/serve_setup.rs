@@ -173,7 +173,8 @@ impl Setup {
         if inventory.serve.is_none()
             && !plan.is_empty()
             && let Some(manager) = manager::of(run, connections.fleet)
-            && let Ok(swarm) = manager.job_snapshot().await
+            && let Some(swarm) =
+                run.unread.note("whether jobs need `skep serve`", manager.job_snapshot().await)
         {
             plan.warn(jobs::unserved(&swarm, inventory));
         }

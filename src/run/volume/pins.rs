@@ -123,7 +123,9 @@ pub(in crate::run) async fn name_waiting(connections: Connections<'_>) {
     let is_followed = |service: &Service| !pins::of(service.spec()).is_empty();
     if !connections.fleet.joined.is_empty()
         && let Some(manager) = manager::of(connections.run, connections.fleet)
-        && manager.task_snapshot().await.is_ok_and(|swarm| swarm.services.iter().any(is_followed))
+        && let Some(swarm) =
+            connections.run.unread.note("whether services wait for data", manager.task_snapshot().await)
+        && swarm.services.iter().any(is_followed)
     {
         for finding in listing::missed(&catalog::read(connections, History::OfNodesThatAnswer).await) {
             connections.run.note(&format!("{}; {}", finding.message, finding.help()));

@@ -13,14 +13,17 @@ use skep_plan::plan::{Plan, Step};
 use super::{Executor, locked};
 
 impl Executor<'_> {
-    /// Why a step must not change the managers. None if it may, or if no manager answers: the step then fails by itself.
+    /// Why a step must not change the managers. None if it may.
     pub(super) async fn lacks_partner(&self, step: &Step) -> Option<Fault> {
         let failed = self.failed_nodes();
         if failed.is_empty() || !may_change_managers(step.action.of_swarm()?) {
             return None;
         }
-        let (_, manager) = self.swarm.manager(&step.node, false).await.ok()?;
-        unpaired(self.plan, step, &failed, &manager.nodes().await.ok()?)
+        let read = async |again| Ok(self.swarm.manager(&step.node, again).await?.1.nodes().await?);
+        match Box::pin(self.through(&step.node, read)).await {
+            Ok(members) => unpaired(self.plan, step, &failed, &members),
+            Err(fault) => Some(fault),
+        }
     }
 
     fn failed_nodes(&self) -> Vec<NodeName> {

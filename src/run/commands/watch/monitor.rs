@@ -303,8 +303,14 @@ async fn ask(
 ) -> (Option<Result<SwarmSnapshot, Finding>>, Option<Ledger>) {
     let asked = async {
         let observed = manager.task_snapshot().await?;
-        // A ledger from a newer skep says nothing about the services.
-        Ok((observed, if is_served { ledger::read(manager.api()).await.ok() } else { None }))
+        if !is_served {
+            return Ok((observed, None));
+        }
+        match ledger::read(manager.api()).await {
+            // A ledger from a newer skep says nothing about the services.
+            Err(Error::Refused { status: 409, .. }) => Ok((observed, None)),
+            ledger => Ok((observed, Some(ledger?))),
+        }
     };
     match timeout(limit, asked)
         .await

@@ -225,18 +225,21 @@ impl<'a> ProjectExecutor<'a> {
             "containers -f label=com.docker.compose.service={} | head -n 1 | xargs -r docker logs --tail 5 2>&1",
             shell_word(key)
         );
-        let printed = self.compose.run(&script).await.unwrap_or_default();
-        let secrets = self.secrets_on_node(document).await;
-        String::from_utf8_lossy(&printed).lines().map(|line| masked(line, &secrets)).collect()
+        // Without its secrets, a log cannot be masked.
+        match tokio::try_join!(self.compose.run(&script), self.secrets_on_node(document)) {
+            Ok((printed, secrets)) => {
+                String::from_utf8_lossy(&printed).lines().map(|line| masked(line, &secrets)).collect()
+            }
+            Err(_) => vec!["(skep cannot read its log)".to_owned()],
+        }
     }
 
     /// The last files of a project do not have the contents of its secrets.
-    async fn secrets_on_node(&self, document: &Document) -> Vec<String> {
+    async fn secrets_on_node(&self, document: &Document) -> Result<Vec<String>, Fault> {
         let script = "for file in \"$folder\"/files/*; do cat \"$file\" || true; echo; done";
         let mut secrets = document.secrets();
-        secrets
-            .push(String::from_utf8_lossy(&self.compose.run(script).await.unwrap_or_default()).into_owned());
-        secrets
+        secrets.push(String::from_utf8_lossy(&self.compose.run(script).await?).into_owned());
+        Ok(secrets)
     }
 
     /// Compose may repeat a value of the file in its error.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::facts::projects::{NOTE, ProjectContainer};
 use skep_agent::host::Fault;
+use skep_agent::server::data::{Depth, Question};
 use skep_base::words::shell_word;
 use skep_docker::{COMPOSE_HASH, ConfigKind, Container, ContainerFile, Volume};
 use skep_engine::Error;
@@ -14,20 +15,20 @@ use skep_stack::convert::{Content, convert};
 use skep_stack::image_store::Stored;
 use skep_stack::load::Project;
 
-use super::{CURRENT, Compose, words};
+use super::{CURRENT, Compose};
+use crate::data;
 
 impl Compose<'_> {
     /// Reads the engine and skep's files, and looks for these paths.
     pub async fn read(&self, paths: &[String]) -> Result<OnNode, Fault> {
         let script = format!(
-            "for file in {CURRENT} {NOTE}; do [ ! -e \"$folder/$file\" ] || cat \"$folder/$file\"; printf '\\0'; done
-             for path in {}; do [ ! -e \"$path\" ] || printf '%s\\0' \"$path\"; done",
-            words(paths)
+            "for file in {CURRENT} {NOTE}; do [ ! -e \"$folder/$file\" ] || cat \"$folder/$file\"; printf '\\0'; done"
         );
-        let (printed, engine) = tokio::join!(self.run(&script), self.read_engine());
+        let (printed, engine, existing) =
+            tokio::join!(self.run(&script), self.read_engine(), self.existing(paths));
         let mut on_node = engine.map_err(|error| self.fault(error))?;
         let printed = String::from_utf8_lossy(&printed?).into_owned();
-        let [last, note, paths @ ..] = &Vec::from_iter(printed.split_terminator('\0'))[..] else {
+        let [last, note] = &Vec::from_iter(printed.split_terminator('\0'))[..] else {
             return Err(Fault::new(self.session.node(), "its answer about a project is not complete"));
         };
         if !last.is_empty() {
@@ -41,8 +42,22 @@ impl Compose<'_> {
             );
         }
         on_node.note = Note::read(note);
-        on_node.storage.extend(paths.iter().map(|path| (*path).to_owned()));
+        on_node.storage.extend(existing?);
         Ok(on_node)
+    }
+
+    /// Fails if one of them cannot be read.
+    async fn existing(&self, paths: &[String]) -> Result<Vec<String>, Fault> {
+        if paths.is_empty() {
+            return Ok(Vec::new());
+        }
+        let measure = paths.iter().map(|path| (path.clone(), Depth::Nothing)).collect();
+        let answer = data::ask(self.session, &Question { measure, ..Question::default() }).await?;
+        let mut existing = Vec::new();
+        for (path, measured) in answer.measured {
+            existing.extend(measured.found?.map(|_| path));
+        }
+        Ok(existing)
     }
 
     /// None unless skep looks after the project on this node.
@@ -54,12 +69,18 @@ impl Compose<'_> {
     /// How these services are now.
     pub async fn judge(&self, note: &Note) -> Result<Vec<ProjectHealth>, Fault> {
         let containers = self.api.all_containers().await.map_err(|error| self.fault(error))?;
-        Ok(note.judge(self.session.node(), &self.states(&containers).await))
+        Ok(note
+            .judge(self.session.node(), &self.states(&containers).await.map_err(|error| self.fault(error))?))
     }
 
-    async fn states(&self, containers: &[Container]) -> Vec<ProjectContainer> {
-        let details = async |id: &str| {
-            self.api.get("describe a container", &format!("/containers/{id}/json")).await.unwrap_or_default()
+    async fn states(&self, containers: &[Container]) -> Result<Vec<ProjectContainer>, Error> {
+        let details = async |id: &str| match self
+            .api
+            .get("describe a container", &format!("/containers/{id}/json"))
+            .await
+        {
+            Err(Error::Refused { status: 404, .. }) => Ok(serde_json::Value::Null),
+            answer => answer,
         };
         let mut states = Vec::new();
         for container in containers {
@@ -67,19 +88,19 @@ impl Compose<'_> {
                 continue;
             };
             if let Some(owner) = container.network_owner() {
-                own.is_cut_off = ContainerFile(&details(&own.id).await)
-                    .has_started_before(ContainerFile(&details(owner).await));
+                own.is_cut_off = ContainerFile(&details(&own.id).await?)
+                    .has_started_before(ContainerFile(&details(owner).await?));
             }
             states.push(own);
         }
-        states
+        Ok(states)
     }
 
     async fn read_engine(&self) -> Result<OnNode, Error> {
         let volumes = self.api.get("list the volumes", "/volumes").await?;
         let containers = self.api.all_containers().await?;
         Ok(OnNode {
-            states: self.states(&containers).await,
+            states: self.states(&containers).await?,
             containers,
             images: self.api.stored_images().await?.iter().map(Stored::from).collect(),
             networks: self.api.objects("list the networks", "/networks").await?,
