@@ -13,6 +13,7 @@ use skep_plan::checks::statement;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::CONTROLLER;
 
+use crate::run::options::Caller;
 use crate::run::{Run, exit};
 
 /// What the summary and the exit code of a run depend on.
@@ -45,7 +46,9 @@ impl Run<'_> {
         if !differences.is_empty() {
             (self.sink)(Event::Verified { findings: differences });
             // All steps are done, so the same command would change nothing. Each difference names its own next step.
-            if exit_code == exit::OK {
+            // `skep serve` goes on if only nodes are off.
+            let is_passed_over = exit_code == exit::UNREACHABLE && self.common.caller != Caller::User;
+            if exit_code == exit::OK || is_passed_over {
                 exit_code = exit::FAILED;
                 next.clear();
             }

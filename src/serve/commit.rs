@@ -10,6 +10,7 @@ use std::fs;
 
 use ring::hmac::{HMAC_SHA256, Key};
 use skep_base::words::shortened;
+use skep_docker::{Member, SwarmSnapshot};
 use skep_event::Command;
 use skep_inventory::serve::GitRepository;
 use skep_plan::plan::serve::GIVEN_FILES;
@@ -38,6 +39,8 @@ struct Findings {
     /// How many of them are updates that wait for a backup.
     awaits_backup: usize,
     waiting: Vec<String>,
+    /// The changed projects whose node is down, and the stacks that need them.
+    await_nodes: Vec<String>,
 }
 
 impl Findings {
@@ -58,8 +61,9 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     let ledger = reconciler.ledger().await?;
     let head = git::head(repository).await?;
     let key = key()?;
-    if tries_left(reconciler, &ledger, &head, &basis(&key, &ledger)) == 0
-        && !ledger.may_be_outdated(&reconciler.manager.task_snapshot().await?)
+    let swarm = reconciler.manager.task_snapshot().await?;
+    if tries_left(reconciler, &ledger, &swarm, &head, &basis(&key, &ledger)) == 0
+        && !ledger.may_be_outdated(&swarm)
     {
         return say_differences(reconciler).await.map(|()| exit::OK);
     }
@@ -121,8 +125,15 @@ fn basis(key: &Key, ledger: &Ledger) -> String {
     )
 }
 
-fn tries_left(reconciler: &Reconciler, ledger: &Ledger, id: &str, basis: &str) -> u8 {
+/// What stands among the waiting parts of a commit while the node of a project is down.
+fn return_of(member: &Member) -> String {
+    format!("{} (when it is back)", member.name())
+}
+
+fn tries_left(reconciler: &Reconciler, ledger: &Ledger, swarm: &SwarmSnapshot, id: &str, basis: &str) -> u8 {
+    let mut back = swarm.members.iter().filter(|member| !member.is_down()).map(return_of);
     match ledger.commit.as_ref().filter(|tried| tried.id == id && tried.basis == basis) {
+        Some(tried) if back.any(|part| tried.waiting.contains(&part)) => TRIES,
         Some(tried) if !reconciler.scope.again || tried.problems.is_empty() => tried.tries_left,
         _ => TRIES,
     }
@@ -135,7 +146,7 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
     let mut ledger = reconciler.ledger().await?;
     let id = checkout.id.clone();
     let basis = basis(key, &ledger);
-    let tries = tries_left(reconciler, &ledger, &id, &basis);
+    let tries = tries_left(reconciler, &ledger, &reconciler.manager.task_snapshot().await?, &id, &basis);
     if tries == 0 {
         let files = &read::files(reconciler, repository, &mut checkout, &ledger).await?;
         let waiting = ledger.commit.as_ref().map_or(&[][..], |commit| &commit.waiting);
@@ -168,11 +179,12 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
         }
         Err(failure) => findings.fail(reconciler, failure),
     }
-    let Findings { problems, may_pass, awaits_backup, waiting } = findings;
+    let Findings { problems, may_pass, awaits_backup, waiting, await_nodes } = findings;
     // With `hosts`, the parts that wait after a failure are those that this try could not bring.
     let has_failed_on_hosts = reconciler.installation.settings.policy.hosts && !problems.is_empty();
     let is_ahead = |part: &&String| {
         !has_failed_on_hosts
+            && await_nodes.is_empty()
             && ledger.commit.as_ref().is_some_and(|last| {
                 last.ahead.contains(part)
                     || (last.id == id && last.compared.is_some() && !last.waiting.contains(part))

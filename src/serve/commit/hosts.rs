@@ -31,6 +31,13 @@ pub(super) async fn bring_up(
     if settings.policy.changes_hosts(&files.inventory) {
         match change(reconciler, files).await {
             Ok(()) => given.clone_from(&wanted),
+            // A node that is off lacks nothing of this commit.
+            Err(failure)
+                if failure.code == exit::UNREACHABLE
+                    && wanted
+                        .keys()
+                        .chain(given.keys())
+                        .all(|part| is_by_up(part) || given.get(part) == wanted.get(part)) => {}
             Err(failure) => findings.fail(reconciler, &failure),
         }
     } else if settings.policy.hosts {
@@ -58,6 +65,10 @@ async fn change(
             sums.retain(|part, _| !ONLY_BY_UP.contains(&part.as_str()));
             reconciler.note(|ledger| ledger.host_sums.clone_from(&sums)).await
         }
+        exit::UNREACHABLE => Err(Failure::new(
+            exit::UNREACHABLE,
+            "not all hosts are as the commit wants them, because some do not answer",
+        )),
         _ => Err(Failure::failed("not all hosts are as the commit wants them")),
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use ring::hmac::Key;
 use skep_agent::host::locked;
-use skep_docker::{Spec, SwarmSnapshot, request};
+use skep_docker::{Member, Spec, SwarmSnapshot, request};
 use skep_event::{Command, Event};
 use skep_exec::apply::stack::Resolve;
 use skep_plan::plan::serve::{files_key, project_key};
@@ -18,7 +18,7 @@ use skep_stack::{pins, replaces};
 use skep_volumes::new_pins;
 
 use super::read::{CommitFiles, binds};
-use super::{Findings, compare};
+use super::{Findings, compare, return_of};
 use crate::run::failure::Failure;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
@@ -46,7 +46,7 @@ impl Deployment<'_> {
                 Some(needed) => {
                     Err(Failure::usage(format!("{} is not deployed, because {needed} failed", named.name)))
                 }
-                None => self.stack(read, &mut findings.waiting).await,
+                None => self.stack(read, findings).await,
             };
             if let Err(failure) = deployed {
                 findings.fail(self.reconciler, &failure);
@@ -55,14 +55,14 @@ impl Deployment<'_> {
         }
     }
 
-    async fn stack(&self, read: &(Project, Stack), waiting: &mut Vec<String>) -> Result<(), Failure> {
+    async fn stack(&self, read: &(Project, Stack), findings: &mut Findings) -> Result<(), Failure> {
         let stack = &read.1;
         let mut deployed = self.ledger.sources.get(&stack.name).cloned().unwrap_or_default();
         let wanted = sources::of(self.key, read, &self.files.inventory);
         let mut changed = changed(&deployed, &wanted);
         changed.retain(|key| !self.ledger.is_paused(&stack.name, key));
         for service in stack.services.iter().filter(|service| self.lacks_files(service)) {
-            waiting.extend(changed.remove(&service.key).then(|| service.name.clone()));
+            findings.waiting.extend(changed.remove(&service.key).then(|| service.name.clone()));
         }
         if changed.is_empty() {
             return Ok(());
@@ -70,13 +70,19 @@ impl Deployment<'_> {
         let swarm = self.reconciler.manager.task_snapshot().await?;
         let due = stack.services.iter().filter(|service| changed.contains(&service.key));
         let specs: Vec<_> = due.map(|service| service.spec().clone()).collect();
-        let has_to_wait = if self.is_project(stack) {
+        let absent = self.absent_node(&stack.name, &swarm).map(return_of);
+        findings.waiting.extend(absent.clone().filter(|part| !findings.waiting.contains(part)));
+        let mut needs = self.files.inventory.stack(&stack.name).into_iter().flat_map(|named| &named.needs);
+        let has_to_wait = if absent.is_some() || needs.any(|needed| findings.await_nodes.contains(needed)) {
+            findings.await_nodes.push(stack.name.clone());
+            true
+        } else if self.is_project(stack) {
             self.project_waits(stack)
         } else {
             specs.iter().any(|spec| self.needs_up(spec, &swarm)) || self.cannot_pin(&specs, &swarm)
         };
         if has_to_wait || self.behind.contains(&project_key(&stack.name)) {
-            waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
+            findings.waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
             return Ok(());
         }
         // After a failure or a kill, the swarm may have either version, so even a revert has to deploy these.
@@ -92,6 +98,13 @@ impl Deployment<'_> {
 
     fn is_project(&self, stack: &Stack) -> bool {
         self.files.inventory.compose_on(&stack.name).is_some()
+    }
+
+    /// The node of a project, if it is down.
+    fn absent_node<'s>(&self, stack: &str, swarm: &'s SwarmSnapshot) -> Option<&'s Member> {
+        let node = self.files.inventory.compose_on(stack)?;
+        let records = swarm.members.iter().filter(|member| member.name() == node.0);
+        records.min_by_key(|member| member.is_down()).filter(|member| member.is_down())
     }
 
     /// A project is deployed as a whole, so one service holds all back.
