@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent::resource::Effect;
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::Finding;
-use skep_plan::plan::Plan;
+use skep_plan::cluster::{Cause, Finding};
 use skep_plan::plan::swarm::SwarmAction;
+use skep_plan::plan::{Action, Plan};
 use skep_stack::plan::{ServiceAction, StackPlan};
 
 use crate::part::Part;
@@ -23,14 +24,18 @@ enum Loss {
     Step(NodeName, String),
     /// The engine of a node restarts with the swarm of a backup.
     Revival,
+    /// A step with this title changes a member or restarts its engine. No data go.
+    Member(NodeName, String),
     /// Tasks of this service stop.
     Tasks(String),
     /// This service is removed.
     Service(String),
     /// This network, config, secret or image is removed, because no service needs it.
     Leftover(String),
-    /// Stopping tasks has this effect on data, or on the time until they run again.
-    Warning(String),
+    /// Tasks stay down for this reason.
+    Downtime(String),
+    /// Stopping tasks endangers data in this way.
+    Data(String),
 }
 
 impl Agreement {
@@ -39,16 +44,16 @@ impl Agreement {
         self.losses.extend(losses(part));
     }
 
-    /// Adds the restore of a swarm. No task runs before its end, so none can stop.
+    /// Adds the restore of a swarm. No task runs before its end, so none can stop, and a question would keep all down.
+    /// The members and services of the backup become what the inventory says.
     pub fn add_restore(&mut self) {
         self.is_to_restore = true;
     }
 
     /// Whether a part needs no further question.
     pub fn covers(&self, part: &Part) -> bool {
-        let follows_from_restore = |loss: &Loss| {
-            self.is_to_restore && matches!(loss, Loss::Revival | Loss::Tasks(_) | Loss::Leftover(_))
-        };
+        let follows_from_restore =
+            |loss: &Loss| self.is_to_restore && !matches!(loss, Loss::Step(..) | Loss::Data(_));
         losses(part).iter().all(|loss| self.losses.contains(loss) || follows_from_restore(loss))
     }
 }
@@ -62,7 +67,10 @@ fn losses(part: &Part) -> Vec<Loss> {
     losses.extend(interruptions.iter().map(|row| Loss::Tasks(row.service.clone())));
     if !interruptions.is_empty() {
         let is_loss = |warning: &&Finding| warning.cause.is_loss();
-        losses.extend(warnings.iter().filter(is_loss).map(|warning| Loss::Warning(warning.message.clone())));
+        losses.extend(warnings.iter().filter(is_loss).map(|warning| match warning.cause {
+            Cause::Data(_) => Loss::Data(warning.message.clone()),
+            _ => Loss::Downtime(warning.message.clone()),
+        }));
     }
     losses
 }
@@ -73,10 +81,21 @@ fn of_hosts(plan: &Plan) -> Vec<Loss> {
         if matches!(step.action.of_swarm(), Some(SwarmAction::Revive { .. })) {
             losses.push(Loss::Revival);
         } else if step.action.takes_something_away() {
-            losses.push(Loss::Step(step.node.clone(), step.action.describe().title));
+            let kind = if is_about_member(&step.action) { Loss::Member } else { Loss::Step };
+            losses.push(kind(step.node.clone(), step.action.describe().title));
         }
     }
     losses
+}
+
+fn is_about_member(action: &Action) -> bool {
+    match action {
+        Action::Swarm(
+            SwarmAction::SetAside { .. } | SwarmAction::Dissolve { .. } | SwarmAction::End { .. },
+        ) => false,
+        Action::Swarm(_) | Action::Serve(_) => true,
+        other => other.effect() == Effect::RestartsEngine,
+    }
 }
 
 fn of_stack(plan: &StackPlan) -> Vec<Loss> {
@@ -95,7 +114,7 @@ fn of_stack(plan: &StackPlan) -> Vec<Loss> {
 
 #[cfg(test)]
 mod tests {
-    use skep_plan::cluster::{Cause, DataRisk};
+    use skep_plan::cluster::DataRisk;
     use skep_plan::plan::task_effect::Interruption;
     use skep_plan::plan::{PhaseName, Step};
     use skep_stack::plan::ServicePlan;
@@ -145,11 +164,12 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_covers_new_tasks_but_not_the_end_of_a_service_or_of_another_swarm() {
+    fn a_restore_covers_what_only_its_backup_has_but_not_the_end_of_another_swarm() {
         let mut agreement = Agreement::default();
         agreement.add_restore();
         assert!(agreement.covers(&stack("web_app", ServiceAction::Replaced).into()));
-        assert!(!agreement.covers(&stack("web_app", ServiceAction::Removed).into()));
+        assert!(agreement.covers(&stack("web_app", ServiceAction::Removed).into()));
+        assert!(agreement.covers(&step(SwarmAction::Demote { node_id: "2".to_owned() })));
         assert!(!agreement.covers(&step(SwarmAction::SetAside { root: "/var/lib/docker".into() })));
     }
 }
