@@ -110,6 +110,16 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Optio
     agenda.outcomes.halt()
 }
 
+/// Runs the stages that follow the data, after a command with a plan of its own has changed some.
+pub(super) async fn follow_data(flow: &mut Workflow<'_>) {
+    let mut agenda = Agenda::default();
+    for (stage, _) in STAGES.iter().filter(|(stage, _)| stage.follows_data()) {
+        if flow.is_well() && stage.apply(flow, &mut agenda).await != Outcome::Done {
+            flow.halt = Some(Halt::Failed);
+        }
+    }
+}
+
 async fn show(mut flow: Workflow<'_>, agenda: &Agenda, if_pending: u8) -> Result<u8, Failure> {
     let common = flow.run.common;
     let mut is_pending = false;

@@ -37,6 +37,7 @@ pub(super) const STAGES: &[(Stage, &[Need])] = &[
     (OtherStacks, &[Done(Stacks)]),
     (EndOfRestore, &[Done(OtherStacks)]),
     (FirstTasks, &[Done(Swarm), Done(EndOfRestore)]),
+    (Standbys, &[Done(FirstTasks)]),
     // A stack that fails must not keep its fix from arriving.
     (Serve, &[Done(Swarm)]),
     // An address may be that of `skep serve`.
@@ -58,6 +59,7 @@ pub(super) enum Stage {
     OtherStacks,
     EndOfRestore,
     FirstTasks,
+    Standbys,
     Serve,
     FloatingAddresses,
     LateImages,
@@ -85,8 +87,13 @@ impl Stage {
             // The plan of the hosts shows their steps.
             FirstLogin | CopiedCards | Swarm | FloatingAddresses | LastHooks => Vec::new(),
             // These only finish what other stages have begun.
-            Data | EndOfRestore | FirstTasks | LateImages => Vec::new(),
+            Data | EndOfRestore | FirstTasks | Standbys | LateImages => Vec::new(),
         }
+    }
+
+    /// Whether it may have work after data were restored, moved or chosen.
+    pub(super) fn follows_data(self) -> bool {
+        matches!(self, Data | Standbys)
     }
 
     /// Its line in the plan of a rescue, which has no swarm to compare with.
@@ -117,6 +124,7 @@ impl Stage {
             OtherStacks => Box::pin(services::pin_others(flow, agenda)),
             EndOfRestore => Box::pin(restoring::release(flow, agenda)),
             FirstTasks => Box::pin(first_tasks::apply(flow)),
+            Standbys => Box::pin(services::prepare_standbys(flow)),
             Serve => Box::pin(serve_setup::apply(flow)),
             FloatingAddresses => Box::pin(floating::apply(flow)),
             LateImages => Box::pin(swarm::supply_again(flow, agenda)),

@@ -27,6 +27,7 @@ use skep_volumes::moves::{self, Move};
 use skep_volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
 
 use self::catalog::{History, Sizes, Wanted};
+use crate::run::driver;
 
 use crate::run::execute;
 use crate::run::exit::Halt;
@@ -151,7 +152,7 @@ pub(crate) async fn choose(common: &Common, choice: Choice, words: Vec<String>) 
         flow.look_again().await;
         warn_of_failed_backups(&flow, &arrivals);
     }
-    standby::prepare_after(&flow).await;
+    driver::follow_data(&mut flow).await;
     Ok(flow.end().await)
 }
 
@@ -177,7 +178,7 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
             execute::unasked(&mut flow, plan).await;
         }
     }
-    standby::prepare_after(&flow).await;
+    driver::follow_data(&mut flow).await;
     Ok(flow.end().await)
 }
 

@@ -82,9 +82,9 @@ mod tests {
         assert_eq!(left_out(Hosts, Outcome::Done), []);
         assert_eq!(
             left_out(Stacks, Outcome::FAILED),
-            [OtherStacks, EndOfRestore, FirstTasks, FloatingAddresses]
+            [OtherStacks, EndOfRestore, FirstTasks, Standbys, FloatingAddresses]
         );
-        assert_eq!(left_out(Swarm, Outcome::Usable), [FirstTasks, Serve, FloatingAddresses]);
+        assert_eq!(left_out(Swarm, Outcome::Usable), [FirstTasks, Standbys, Serve, FloatingAddresses]);
         assert!(left_out(Data, Outcome::FAILED).contains(&Stacks));
     }
 

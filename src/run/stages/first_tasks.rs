@@ -8,16 +8,10 @@ use crate::run::driver::Outcome;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
-use crate::run::volume::standby;
 use crate::run::workflow::Workflow;
 
-/// Afterwards, the nodes that stand by for services get their images.
 pub(super) async fn apply(flow: &Workflow<'_>) -> Outcome {
-    if !await_all(flow.connections()).await {
-        return Outcome::FAILED;
-    }
-    standby::prepare_after(flow).await;
-    Outcome::Done
+    Outcome::of(await_all(flow.connections()).await)
 }
 
 /// Returns whether they run. Sends no request if no node has joined.

@@ -8,19 +8,40 @@ use super::{Stage, restoring};
 use crate::run::driver::{Agenda, Outcome, Planned, outlook};
 use crate::run::execute;
 use crate::run::nodes::connections::Connections;
+use crate::run::nodes::manager;
 use crate::run::volume::pins::{self, OtherStacks};
+use crate::run::volume::standby;
 use crate::run::workflow::Workflow;
 
 pub(super) async fn follow_data(flow: &mut Workflow<'_>) -> Outcome {
-    if restoring::is_due(flow.connections()) && !Box::pin(restoring::correct_labels(flow)).await {
-        return Outcome::FAILED;
+    if restoring::is_due(flow.connections()) {
+        // Until `skep up` ends the restore of a swarm, its labels are those of the backup.
+        if !flow.run.command.follows_inventory() {
+            return Outcome::Done;
+        }
+        if !Box::pin(restoring::correct_labels(flow)).await {
+            return Outcome::FAILED;
+        }
     }
     Outcome::of(pins::follow_restored(flow).await)
 }
 
+pub(super) async fn prepare_standbys(flow: &Workflow<'_>) -> Outcome {
+    if flow.is_well()
+        && let Some(manager) = manager::of(&flow.run, &flow.fleet)
+    {
+        standby::prepare(flow.connections(), &manager).await;
+    }
+    Outcome::Done
+}
+
 pub(super) fn intention(inventory: &Inventory) -> Option<Intention> {
     let stacks = Vec::from_iter(inventory.stacks.iter().map(|stack| stack.name.clone()));
-    let line = Intention::new("stacks", Vec::new(), format!("deploy {} from your files", list(&stacks)));
+    let line = Intention::new(
+        "stacks",
+        Vec::new(),
+        format!("deploy {} from your files, and remove the services that those lack", list(&stacks)),
+    );
     (!stacks.is_empty()).then_some(Intention { stacks, ..line })
 }
 

@@ -31,7 +31,7 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
     let is_open = entries().any(|it| it.presence == Presence::Restored)
         || all_places(&flow.view()).any(|(.., place)| place == Place::Lost);
     // A restore in this run has done what it could. What it has left makes the run fail.
-    if !flow.accounts.is_empty() && !flow.run.choices.no_restore {
+    if flow.run.command.follows_inventory() && !flow.accounts.is_empty() && !flow.run.choices.no_restore {
         let left: Vec<_> =
             backups.clone().flat_map(|(node, has)| after_restore(node, has, |_| true)).collect();
         left.into_iter().for_each(|finding| finding.merge_into(&mut flow.findings));
@@ -57,8 +57,15 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
         return false;
     }
     let plan = restored::plan(&catalog, &via);
+    if plan.is_empty() {
+        return true;
+    }
+    // The plan of a volume command may have been about other volumes.
+    if !flow.run.command.follows_inventory() {
+        return execute::whole(flow, plan).await;
+    }
     // The user has agreed to the restore. Without these steps, the services could start with empty volumes.
-    plan.is_empty() || execute::unasked(flow, plan).await
+    execute::unasked(flow, plan).await
 }
 
 /// What `skep up` does about the stacks that run and are not in the inventory.

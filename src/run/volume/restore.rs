@@ -12,8 +12,9 @@ use skep_volumes::{Catalog, Repositories};
 
 use super::backups::{self, Backups};
 use super::catalog::{self, Sizes, Wanted};
-use super::{arrivals, make, standby, warn_of_failed_backups, with_backups};
+use super::{arrivals, make, warn_of_failed_backups, with_backups};
 use crate::run::Run;
+use crate::run::driver;
 use crate::run::execute;
 use crate::run::exit::Halt;
 use crate::run::failure::Failure;
@@ -129,7 +130,7 @@ pub(super) async fn carry_out(flow: &mut Workflow<'_>, wanted: &Restore, plan: P
     let left =
         hosts.filter_map(|(node, host)| Some(after_restore(node, host.facts.backup.as_ref()?, is_meant)));
     flow.findings = left.flatten().collect();
-    standby::prepare_after(flow).await;
+    driver::follow_data(flow).await;
     if (has_problems || !flow.findings.is_empty()) && flow.is_well() {
         flow.halt = Some(Halt::Failed);
     }

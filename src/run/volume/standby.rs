@@ -17,8 +17,6 @@ use skep_volumes::standby::Standby;
 
 use crate::run::image::ensure::ensure;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
-use crate::run::workflow::Workflow;
 
 /// Tells the chosen nodes what services need, and returns the images that those which stand by lack.
 pub(crate) async fn needs(
@@ -63,14 +61,5 @@ pub(crate) async fn prepare(connections: Connections<'_>, manager: &Manager) {
             Ok(()) => run.note(&format!("standing by with the image {name}: {nodes}")),
             Err(failure) => run.note(&format!("{nodes} cannot stand by: {}", failure.text().trim())),
         }
-    }
-}
-
-/// The same at the end of a run that has read its hosts.
-pub(crate) async fn prepare_after(flow: &Workflow<'_>) {
-    if flow.is_well()
-        && let Some(manager) = manager::of(&flow.run, &flow.fleet)
-    {
-        Box::pin(prepare(flow.connections(), &manager)).await;
     }
 }

@@ -11,7 +11,8 @@ use skep_volumes::snapshots::{Listed, Moment};
 
 use super::backups::Backups;
 use super::catalog::{self, Sizes, Wanted};
-use super::{standby, with_backups};
+use super::with_backups;
+use crate::run::driver;
 use crate::run::execute;
 use crate::run::exit::Halt;
 use crate::run::failure::Failure;
@@ -44,7 +45,7 @@ pub(crate) async fn run(common: &Common, Services { stack, services, .. }: &Serv
             flow.halt = Some(Halt::Failed);
         } else {
             execute::steps(&mut flow, &agreed).await;
-            standby::prepare_after(&flow).await;
+            driver::follow_data(&mut flow).await;
         }
     }
     Ok(flow.end().await)
