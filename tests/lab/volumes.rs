@@ -53,6 +53,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("frequent_copies_cost_one_freeze_and_none_without_changes", standby::frequent),
         ("backups_follow_their_holders", holders::other_holders),
         ("backups_follow_their_folder_and_never_fill_a_disk", holders::small_folder),
+        ("backups_that_are_in_use_stay_with_their_holder", holders::busy_repository),
+        ("a_commit_waits_for_the_node_of_its_project", before_update::project_on_a_node_that_is_off),
         ("an_old_lock_keeps_no_node_from_its_earlier_backups", holders::old_lock),
         ("the_lock_of_a_lost_machine_holds_up_no_successor", holders::lock_of_lost_machine),
         ("a_holder_with_a_blank_card_gets_new_backups", holders::blank_holder),

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::standby::{NODES, lab, write_page};
-use super::store::shows;
+use super::store::{shows, switch_off, switch_on};
 use super::{NAS, skep};
 use crate::support::{Bench, sh};
 
@@ -46,6 +46,24 @@ pub(super) fn of_a_project() {
     skep(bench, "up").exits(0);
     skep(bench, WAY_BACK).exits(0);
     assert_eq!(bench.on("n2", page), "first\n");
+}
+
+pub(super) fn project_on_a_node_that_is_off() {
+    let bench = &lab("absent", None);
+    set_up(bench, "compose_on: n2", "hosts: true");
+    publish(bench, "2", "2");
+    switch_off(bench, "n2");
+    sh("echo '# a note' >>cluster.yml", &bench.file(""));
+    push(bench, "latest", "");
+    skep(bench, "serve now").exits(0);
+    skep(bench, "serve status").exits(0).prints("deployed");
+
+    push(bench, "2", "");
+    skep(bench, "serve now").prints("n2 (when it is back)");
+    skep(bench, "serve status").never("push a fix").never(" deployed ");
+    switch_on(bench, "n2");
+    skep(bench, "serve now").exits(0);
+    bench.settles_to("n2", "cat /var/lib/docker/volumes/web_db/_data/page", "by-2");
 }
 
 /// Takes further keys of the stack and of `serve`.

@@ -56,6 +56,25 @@ pub(super) fn other_holders() {
     skep(bench, "plan --exit-code").exits(0);
 }
 
+/// A wait that has expired removes nothing.
+pub(super) fn busy_repository() {
+    let bench = &with_a_backup("busy");
+    let first = backups(bench);
+    let slow = format!("while head -c 2M /dev/urandom; do sleep 4; done | {RESTIC} n2 backup --stdin");
+    bench.on("n2", &format!("systemd-run -qu slow sh -c '{slow}'"));
+    bench.settles_to("n4", &format!("ls -I '*temp*' {HELD}/n2/locks | wc -l"), "1");
+
+    up_with(bench, "holders: [n1, n2]").exits(1).says("one of its backups still runs");
+    bench.on("n4", &format!("test -f {HELD}/n2/config"));
+    bench.on("n2", "systemctl is-active slow && systemctl kill -s KILL slow");
+
+    // Nobody can tell whether the owner of that lock is gone.
+    skep(bench, "up").exits(0);
+    bench.on("n4", &format!("ls {HELD}/n2@old-*/snapshots/*"));
+    assert_eq!(backups(bench), first);
+    skep(bench, "plan --exit-code").exits(0);
+}
+
 pub(super) fn small_folder() {
     let bench = &lab("small-folder", None);
     up_with(bench, "holders: [n1, n2]").exits(0);
