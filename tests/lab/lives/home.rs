@@ -186,7 +186,8 @@ impl<'m> Home<'m> {
     /// Runs a command that may change something, and judges it by the state before and after.
     pub(super) fn skep(&mut self, command: &str) -> Run {
         let (before, inventory) = (self.calm(), self.inventory_text());
-        let must_leave_nothing = super::judge::edits_nodes(command) && self.ask("plan --exit-code").code == 0;
+        let must_leave_nothing =
+            super::judge::keeps_plan_empty(command) && self.ask("plan --exit-code").code == 0;
         self.note(&format!("skep {command}"));
         let disturbance = self.disturbance.take();
         let planted = self.plant(&before);

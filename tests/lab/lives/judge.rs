@@ -23,10 +23,21 @@ fn is_up(command: &str) -> bool {
     command.split(' ').next() == Some("up") && !command.contains("--limit")
 }
 
-pub(super) fn edits_nodes(command: &str) -> bool {
-    ["add", "promote", "demote", "replace", "rm"]
-        .iter()
-        .any(|verb| command.starts_with(&format!("node {verb} ")))
+/// Whether an empty plan must still be empty after a command. After `up`, it must be empty in any case.
+pub(super) fn keeps_plan_empty(command: &str) -> bool {
+    // These are meant to make the home differ from the user's files.
+    const DEPARTING: [&str; 9] = [
+        "undo",
+        "shutdown",
+        "swarm leave",
+        "stack rm",
+        "stack rollback",
+        "stack import",
+        "stack switch-back",
+        "image push",
+        "serve now",
+    ];
+    !is_up(command) && !DEPARTING.iter().any(|words| command.starts_with(words))
 }
 
 fn names(text: &str, service: &str) -> bool {
