@@ -10,8 +10,9 @@ use skep_exec::fleet::agent_commands::AgentCommands;
 use skep_gate::{Decision, GateInput, ImageQuestion, Obstacles, Origin, Paths, Source, StackChange, Survey};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_plan::plan::Plan;
 use skep_plan::plan::layout::Layout;
+use skep_plan::plan::task_effect::TaskEffect;
+use skep_plan::plan::{Plan, Step};
 use skep_volumes::Catalog;
 use skep_volumes::left_behind::Departure;
 
@@ -30,6 +31,15 @@ pub(crate) async fn for_hosts(connections: Connections<'_>, mut plan: Plan) -> D
     if let Some(manager) = &manager {
         match Box::pin(manager.snapshot()).await {
             Ok(read) => swarm = read,
+            // A task without its pin would leave its data behind.
+            Err(error) if plan.steps().any(|(_, step)| drains(step)) => {
+                let message = format!("skep cannot check what this does to services: {error}");
+                plan.refusals.push(Finding::new(
+                    &[],
+                    message,
+                    "run this again when `skep status` shows the services",
+                ));
+            }
             // A restart may be what the swarm needs.
             Err(error) => plan
                 .warn([Finding::warning(format!("skep cannot check what this does to services: {error}"))]),
@@ -40,6 +50,10 @@ pub(crate) async fn for_hosts(connections: Connections<'_>, mut plan: Plan) -> D
     }
     let source = Nodes { connections, manager: manager.as_ref() };
     Box::pin(skep_gate::decide(&plan, input(connections, &swarm), &source)).await
+}
+
+fn drains(step: &Step) -> bool {
+    matches!(step.action.on_tasks(), TaskEffect::Drains(..) | TaskEffect::DrainsAll(_))
 }
 
 /// Lets the gate judge a plan of services.

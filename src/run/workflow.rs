@@ -129,6 +129,7 @@ impl<'a> Workflow<'a> {
         if !self.run.common.json {
             self.run.reporter.cue(Cue::OwnTexts(own_texts::replaced_by(plan)));
         }
+        self.run.unread.silent_engines(&self.fleet.hosts, plan);
         let mut shown = plan.clone();
         shown.warnings.extend(self.run.unread.take());
         (self.run.sink)(Event::Planned { plan: shown });

@@ -66,6 +66,7 @@ fn better_data(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice
 fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
     let Choice { volume, node, is_empty, force } = choice;
     check(catalog, choice)?;
+    refuse_unread_home(catalog, volume)?;
     let member = catalog.member(node);
     let member = member.ok_or_else(|| {
         Finding::of(
@@ -121,6 +122,22 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
             .then(|| step(node, BackupAction::Copy { volumes, purpose: Purpose::Arrived })),
     );
     Ok(steps)
+}
+
+/// Its tasks would stop without a check of their files, and its copy would not be set aside.
+fn refuse_unread_home(catalog: &Catalog, volume: &str) -> Result<(), Finding> {
+    let is_unread = |home: &NodeName| {
+        !catalog.volumes.contains_key(home) && catalog.member(home).is_some_and(|member| !member.is_down())
+    };
+    let Some(home) = catalog.valid_on(volume).into_iter().find(is_unread) else { return Ok(()) };
+    let message = format!(
+        "skep cannot read {home}, which the swarm has as ready, and which has the real copy of {volume}"
+    );
+    Err(Finding::of(
+        &home,
+        message,
+        format!("`skep status` shows why; if {home} is broken, switch it off, and wait a minute"),
+    ))
 }
 
 fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> Result<(), Finding> {

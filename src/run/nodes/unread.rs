@@ -1,11 +1,13 @@
 //! The reads that have failed in a run which goes on. The next plan warns of each, or else the end of the run does.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Mutex;
 
+use skep_agent::facts::Engine;
 use skep_agent::host::locked;
-use skep_plan::cluster::Finding;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Finding, Host};
 use skep_plan::plan::{Exclusion, Plan};
 
 #[derive(Default)]
@@ -33,6 +35,18 @@ impl Unread {
     pub(crate) fn labels<T>(&self, answer: Result<T, impl Display>) -> Option<T> {
         locked(&self.0).lacks_labels |= answer.is_err();
         self.note("which services use the volumes, and which copies are the real ones", answer)
+    }
+
+    /// Notes the engines that do not answer, unless an error of the plan is about their nodes.
+    pub(crate) fn silent_engines(&self, hosts: &BTreeMap<NodeName, Host>, plan: &Plan) {
+        for (node, host) in hosts {
+            let is_named = plan.problems.iter().any(|problem| problem.nodes.contains(node));
+            if let Engine::Silent { cause } = &host.facts.engine
+                && !is_named
+            {
+                self.failed(&format!("what runs on {node}, because its engine does not answer"), cause);
+            }
+        }
     }
 
     pub(crate) fn add(&self, warning: Finding) {

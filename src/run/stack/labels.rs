@@ -2,12 +2,16 @@
 
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::new_folders;
+use skep_base::words::list;
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_exec::fleet::agent_commands::AgentCommands;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
+use skep_stack::local_files::used_on;
 use skep_stack::pins::{self, NewLabel};
 use skep_volumes::new_pins::{self, NewPins};
-use skep_volumes::renames;
+use skep_volumes::{Catalog, renames};
 
 use crate::run::nodes::connections::Connections;
 use crate::run::options::Caller;
@@ -48,10 +52,25 @@ pub(super) async fn plan(
         .filter(|node| !catalog.volumes.contains_key(node) && !catalog.states.contains_key(node))
         .collect();
     let mut found = new_pins::plan(&volumes, specs, &catalog, &silent);
+    found.problems.extend(unread_members(connections, &catalog, &found.labels));
     let is_new = |volume: &&str| catalog.volumes.values().flatten().all(|own| own.name != *volume);
     let new: Vec<_> = found.labels.iter().map(|label| &*label.volume).filter(is_new).collect();
     found.warnings.extend(renames::leftover(stack, &new, swarm, inventory));
     NewPins { catalog: Some(catalog), ..found }
+}
+
+/// The first label decides which data a service gets. A member that runs may have newer ones than its backups show.
+fn unread_members(connections: Connections<'_>, catalog: &Catalog, labels: &[NewLabel]) -> Option<Finding> {
+    let swarm = &catalog.swarm;
+    let open = labels.iter().find(|label| used_on(&label.volume, swarm, |_| true).is_empty())?;
+    let is_unread = |node: &NodeName| {
+        let is_up = swarm.members.iter().any(|member| member.name() == node.0 && !member.is_down());
+        is_up && connections.has_login(node) && !catalog.volumes.contains_key(node)
+    };
+    let unread = Vec::from_iter(connections.run.nodes(is_unread).into_iter().map(|node| node.name));
+    let message = format!("skep cannot read {}, which may have the data of {}", list(&unread), open.volume);
+    let help = "`skep status` shows why; if that node is off, the swarm notices it within a minute, and you can deploy";
+    (!unread.is_empty()).then(|| Finding::new(&[], message, help))
 }
 
 /// Lets the backups of each node know the folders that have got their label there.

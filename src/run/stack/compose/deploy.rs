@@ -24,7 +24,7 @@ use skep_stack::load::Project;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Images, Options, ServiceAction, StackPlan};
 use skep_stack::workloads;
-use skep_volumes::{Catalog, folders};
+use skep_volumes::{Catalog, Repositories, folders};
 
 use super::{executor, on_node};
 use crate::run::failure::Failure;
@@ -193,9 +193,12 @@ impl<'a> Planner<'a> {
             Ok(containers)
         };
         let answers = Box::pin(image::ask_engines(self.connections, has_it, list)).await;
+        let is_down =
+            |node: &NodeName| labelled.iter().any(|member| member.name() == node.0 && member.is_down());
+        // A safeguard names a node that is down.
+        let answers = answers.into_iter().filter(|(node, answer)| answer.is_ok() || !is_down(node));
         let what = format!("the containers of {name}");
         answers
-            .into_iter()
             .filter_map(|(node, answer)| self.connections.note(&node, &what, answer).map(|it| (node, it)))
             .collect()
     }
@@ -204,7 +207,14 @@ impl<'a> Planner<'a> {
         if names.is_empty() {
             return Catalog::default();
         }
-        Box::pin(catalog::for_deployment(self.connections, self.swarm, names, &[])).await
+        let catalog = Box::pin(catalog::for_deployment(self.connections, self.swarm, names, &[])).await;
+        if let Repositories::Failed(fault) = &catalog.repositories {
+            self.connections
+                .run
+                .unread
+                .failed(&format!("whether the backups have data of {}", self.named.name), fault);
+        }
+        catalog
     }
 
     /// The bound paths that also exist beside the user's compose file, each with its path from the inventory's folder.

@@ -9,6 +9,7 @@ mod options;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::facts::Engine;
 use skep_base::words::even_managers;
 use skep_inventory::model::NodeName;
 
@@ -75,6 +76,15 @@ impl<'a> SwarmUndo<'a> {
         done: &SwarmAction,
         receipt: Option<&SwarmReceipt>,
     ) -> Option<Vec<SwarmAction>> {
+        // Without an answer, the step would seem to have gone with its swarm.
+        if !self.is_there
+            && let Some((silent, _)) =
+                self.view.hosts.iter().find(|(_, host)| matches!(host.facts.engine, Engine::Silent { .. }))
+        {
+            let message = format!("the engine of {silent} does not answer, so skep cannot read the swarm");
+            Finding::of(silent, message, LOOK_AND_REPEAT).merge_into(&mut self.findings);
+            return None;
+        }
         Some(
             done.undo(node, receipt, self)?
                 .map_err(|finding| self.findings.push(finding))
