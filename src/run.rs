@@ -354,6 +354,13 @@ impl<'a> Run<'a> {
         self.note(&report::finding(report::Level::Warning, warning, self.common.printer().stderr()));
     }
 
+    /// Prints an error that belongs to no plan, also with `--quiet`.
+    fn print_error(&self, error: &Finding) {
+        let printer = self.common.printer();
+        self.reporter
+            .pause(|| printer.error(&report::finding(report::Level::Error, error, printer.stderr())));
+    }
+
     /// Prints a failure above the live lines.
     pub(crate) fn print_failure(&self, failure: &Failure) {
         self.reporter.pause(|| failure.print(&self.common.printer()));

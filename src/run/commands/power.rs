@@ -10,7 +10,6 @@ use skep_plan::cluster::waits;
 use skep_plan::plan::shutdown;
 use skep_stack::health::Assessment;
 use skep_stack::health::Condition;
-use skep_view::report;
 use skep_wait::Wait;
 
 use crate::run::commands::swarm_keys::unlock_managers;
@@ -108,12 +107,7 @@ async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
         wait.set_limit(if starts { START_LIMIT } else { waits::NOTICE });
         if missing.is_empty() || connections.run.stop.is_asked() || !wait.goes_on().await {
             for one in &missing {
-                let finding = one.finding_with(one.health.summary());
-                connections.run.note(&report::finding(
-                    report::Level::Error,
-                    &finding,
-                    connections.run.common.printer().stderr(),
-                ));
+                connections.run.print_error(&one.finding_with(one.health.summary()));
             }
             return Ok(missing.is_empty());
         }

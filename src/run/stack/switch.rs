@@ -16,7 +16,6 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_stack::convert::Stack;
 use skep_stack::plan::{StackPlan, advice, of_stack};
 use skep_stack::replaces;
-use skep_view::report::{Level, finding};
 
 use super::containers::Changes;
 use super::options::Sources;
@@ -168,7 +167,7 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
             Decision::Allowed(removal) => removal,
             Decision::Refused(refused) => {
                 for problem in &refused.plan().planned.shown.problems {
-                    flow.run.note(&finding(Level::Error, problem, common.printer().stderr()));
+                    flow.run.print_error(problem);
                 }
                 let message = format!("{name} cannot go back to its containers; nothing was changed");
                 return Err(Failure::new(exit::REFUSED, message));

@@ -134,14 +134,7 @@ pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
     })
     .await;
     let findings = findings(flow);
-    let printer = flow.run.common.printer();
-    for finding in &findings {
-        flow.run.note(&skep_view::report::finding(
-            skep_view::report::Level::Error,
-            finding,
-            printer.stderr(),
-        ));
-    }
+    findings.iter().for_each(|finding| flow.run.print_error(finding));
     for (address, holders) in floating::holders(&flow.view()) {
         if let ([holder], false) = (holders.as_slice(), flow.accounts.is_empty()) {
             flow.run.note(&format!("{address} is on {holder}"));

@@ -8,7 +8,6 @@ use skep_exec::apply::stack::Manager;
 use skep_plan::cluster::{Finding, restoring, waits};
 use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::{outsiders, rescue};
-use skep_view::report::{Level, finding};
 use skep_volumes::{Repositories, old_labels};
 use skep_wait::Wait;
 
@@ -88,14 +87,12 @@ pub(super) async fn release(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome
 /// Says so if the run ends with paused members.
 pub(crate) fn report_unfinished(flow: &mut Workflow<'_>) {
     let Some(unfinished) = restoring::unfinished(&flow.view()) else { return };
-    let printer = flow.run.common.printer();
-    let style = printer.stderr();
     if !is_due(flow.connections()) {
-        return flow.run.note(&finding(Level::Warning, &unfinished, style));
+        return flow.run.warn(&unfinished);
     }
     let help = "fix what is reported above, and run `skep up`. To start a stack as it is in the backup, take it out of \
                 the inventory first";
-    flow.run.note(&finding(Level::Error, &Finding::new(&[], unfinished.message, help), style));
+    flow.run.print_error(&Finding::new(&[], unfinished.message, help));
     flow.halt.get_or_insert(Halt::Failed);
 }
 
