@@ -6,8 +6,8 @@ use skep_docker::MemberState;
 use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::Manager;
 use skep_plan::cluster::{Finding, restoring, waits};
-use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::{outsiders, rescue};
+use skep_plan::plan::{Plan, firewall};
 use skep_volumes::{Repositories, old_labels};
 use skep_wait::Wait;
 
@@ -81,7 +81,16 @@ pub(super) async fn release(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome
         return Outcome::FAILED;
     }
     let dead = outsiders::after_restore(&flow.view());
-    Outcome::of(dead.is_empty() || execute::whole(flow, dead).await)
+    if dead.is_empty() {
+        return Outcome::Done;
+    }
+    if !execute::whole(flow, dead).await {
+        return Outcome::FAILED;
+    }
+    // The firewall closes to a member only after it has left.
+    flow.look_again().await;
+    let closing = Plan::new(vec![firewall::after_removal(&flow.view(), &[])]);
+    Outcome::of(closing.is_empty() || execute::unasked(flow, closing).await)
 }
 
 /// Says so if the run ends with paused members.
