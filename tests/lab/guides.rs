@@ -102,6 +102,8 @@ fn docker_host() {
         key.trim()
     );
     bench.on(BOARDS[0], &host);
+    // A younger container counts as starting.
+    bench.succeeds_on(BOARDS[0], "! docker ps | grep -E 'Up (Less|[1-4] second)'");
     let follow = |heading| laptop.follow_page(include_str!("../../docs/import.md"), heading);
     assert_eq!(differences(["", "From Compose into the swarm"].map(follow).concat()), [""; 0]);
 }
