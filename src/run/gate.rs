@@ -13,6 +13,7 @@ use skep_plan::cluster::Finding;
 use skep_plan::plan::layout::Layout;
 use skep_plan::plan::task_effect::TaskEffect;
 use skep_plan::plan::{Plan, Step};
+use skep_stack::listeners::Listener;
 use skep_volumes::Catalog;
 use skep_volumes::left_behind::Departure;
 
@@ -126,6 +127,10 @@ impl Source for Nodes<'_> {
         Some(catalog)
     }
 
+    async fn project_ports(&self, nodes: &BTreeSet<NodeName>) -> BTreeMap<NodeName, Vec<Listener>> {
+        Box::pin(hosts::project_ports(self.connections, nodes)).await
+    }
+
     async fn unobtainable(&self, questions: &[ImageQuestion]) -> Obstacles {
         let Some(manager) = self.manager else { return Obstacles::new() };
         Box::pin(obtainable::obstacles(self.connections, manager, questions)).await
@@ -151,6 +156,10 @@ impl Source for LimitedNodes<'_> {
 
     async fn catalog(&self, _: BTreeMap<NodeName, Departure>) -> Option<Catalog> {
         None
+    }
+
+    async fn project_ports(&self, _: &BTreeSet<NodeName>) -> BTreeMap<NodeName, Vec<Listener>> {
+        BTreeMap::new()
     }
 
     async fn unobtainable(&self, _: &[ImageQuestion]) -> Obstacles {

@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join;
 use skep_agent::server::task_files::TaskFiles;
 use skep_inventory::model::NodeName;
+use skep_stack::listeners::Listener;
 use skep_volumes::Catalog;
 use skep_volumes::left_behind::Departure;
 
 use crate::decision::{judge_files, judge_tasks};
+use crate::safeguards::ports;
 use crate::{Decision, Facts, GateInput, ImageQuestion, Obstacles, Paths, Subject, Survey, Verdict};
 
 /// Answers the questions of the gate. An answer leaves out the nodes that could not be asked.
@@ -27,6 +29,9 @@ pub trait Source {
 
     /// The volumes of the nodes that leave, with their backups.
     async fn catalog(&self, departures: BTreeMap<NodeName, Departure>) -> Option<Catalog>;
+
+    /// The ports of the Compose projects on these nodes.
+    async fn project_ports(&self, nodes: &BTreeSet<NodeName>) -> BTreeMap<NodeName, Vec<Listener>>;
 
     /// Which of these images a node neither has nor can get.
     async fn unobtainable(&self, questions: &[ImageQuestion]) -> Obstacles;
@@ -62,6 +67,7 @@ async fn read_stopping_tasks(plan: &impl Subject, input: &mut GateInput<'_>, sou
     }
     input.facts.unread_files =
         nodes.into_iter().filter(|node| !input.facts.files.contains_key(node)).collect();
+    input.facts.ports = source.project_ports(&ports::nodes(&forecast)).await;
     let departures = forecast.departures();
     if !departures.is_empty() {
         input.facts.catalog = source.catalog(departures).await;

@@ -10,6 +10,7 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Host;
 use skep_plan::cluster::hardware::of_disk;
 use skep_plan::plan::layout::Layout;
+use skep_stack::listeners::Listener;
 use skep_volumes::Catalog;
 
 use crate::deployment::Draft;
@@ -76,6 +77,8 @@ pub(crate) struct Facts {
     pub(crate) hardware: BTreeMap<NodeName, Hardware>,
     /// The bound paths that are known not to exist.
     pub(crate) absent: Paths,
+    /// The ports of Compose projects.
+    pub(crate) ports: BTreeMap<NodeName, Vec<Listener>>,
     /// The volumes of the nodes that leave. None if no node does.
     pub(crate) catalog: Option<Catalog>,
     /// Why nodes cannot get images.

@@ -13,6 +13,7 @@ mod nodes;
 mod old_containers;
 mod place;
 mod placed_files;
+pub(crate) mod ports;
 pub(crate) mod project_files;
 mod projects;
 mod replaced_data;
@@ -42,7 +43,7 @@ pub(crate) const OF_FILES: [FileSafeguard; 10] = [
 ];
 
 /// The safeguards that judge what any plan does to tasks. The first one adds pins, and the others see the forecast with them.
-pub(crate) const OF_TASKS: [TaskSafeguard; 17] = [
+pub(crate) const OF_TASKS: [TaskSafeguard; 18] = [
     data::judge,
     replaced_data::judge,
     unpinned::judge,
@@ -56,6 +57,7 @@ pub(crate) const OF_TASKS: [TaskSafeguard; 17] = [
     writer::judge,
     hardware::judge,
     binds::judge,
+    ports::judge,
     placed_files::judge,
     address::judge,
     without_tasks::judge,

@@ -1,7 +1,7 @@
 //! A home in which each safeguard has something to lose on n2.
 
 mod binds;
-mod commands;
+mod collected;
 mod comparison;
 mod placed_files;
 mod room;

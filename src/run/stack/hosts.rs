@@ -17,6 +17,7 @@ use skep_inventory::model::NodeName;
 use skep_stack::hosts::{HostAnswer, Question, questions};
 use skep_stack::listeners::Listener;
 use skep_stack::plan::ServiceChange;
+use skep_stack::workloads::Workload;
 use skep_stack::{listeners, plugins, trial, workloads};
 
 use crate::run::nodes::connections::Connections;
@@ -81,7 +82,12 @@ async fn look(
     let survey = survey?;
     let printed = String::from_utf8_lossy(&printed?).into_owned();
     let mut listeners = listeners::read(&printed);
-    listeners.extend(ports_of_projects(session, &survey.facts.surroundings.projects, work).await?);
+    // A stack that switches into the swarm gives up its own ports.
+    let may_clash = |project: &Workload<'_>| {
+        work.iter()
+            .any(|one| one.spec.ports().next().is_some() && one.spec.labels().stack() != project.stack())
+    };
+    listeners.extend(ports_of_projects(session, &survey.facts.surroundings.projects, may_clash).await?);
     let volumes = match volumes.is_empty() {
         true => BTreeSet::new(),
         false => {
@@ -101,18 +107,32 @@ async fn look(
     ))
 }
 
-/// The swarm knows only the ports of services. A stack that switches into the swarm gives up its own ones.
+/// The ports of all projects on those of these nodes that the run has read.
+pub(crate) async fn project_ports(
+    connections: Connections<'_>,
+    nodes: &BTreeSet<NodeName>,
+) -> BTreeMap<NodeName, Vec<Listener>> {
+    let hosts = &connections.fleet.hosts;
+    let ask = async |session: &HostSession| {
+        ports_of_projects(session, &hosts[session.node()].facts.surroundings.projects, |_| true).await
+    };
+    let answers = connections.on_nodes(|node| nodes.contains(node) && hosts.contains_key(node), ask).await;
+    answers
+        .into_iter()
+        .filter_map(|(node, ports)| connections.note(&node, "the ports", ports).map(|it| (node, it)))
+        .collect()
+}
+
+/// The swarm knows only the ports of services.
 async fn ports_of_projects(
     session: &HostSession,
     projects: &Projects,
-    work: &[ServiceChange],
+    counts: impl Fn(&Workload<'_>) -> bool,
 ) -> Result<Vec<Listener>, Fault> {
     let node = session.node();
     let no_services = SwarmSnapshot::default();
     let mut others = workloads::all(&no_services, [(node, projects)], None);
-    others.retain(|other| {
-        work.iter().any(|one| one.spec.ports().next().is_some() && one.spec.labels().stack() != other.stack())
-    });
+    others.retain(counts);
     if others.is_empty() {
         return Ok(Vec::new());
     }

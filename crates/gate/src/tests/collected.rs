@@ -1,5 +1,4 @@
-//! Every command against every safeguard, through the collector and with recorded answers of the nodes. A new command or
-//! safeguard does not compile until it is in this table, and a new action does not until it has its `on_tasks`.
+//! Plans with the facts that the collector asks for. `tests/recorded` does that for each command, on a whole home.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -8,10 +7,9 @@ use futures_util::FutureExt;
 use skep_agent::backup::volume::Volume;
 use skep_agent::facts::hardware::Hardware;
 use skep_agent::facts::projects::ProjectContainer;
-use skep_event::Command;
-use skep_inventory::model::Role;
 use skep_plan::plan::backup::BackupAction;
 use skep_stack::convert::{self, Stack, convert};
+use skep_stack::listeners::Listener;
 use skep_stack::load::Project;
 use skep_stack::plan::Options;
 use skep_volumes::Catalog;
@@ -20,36 +18,13 @@ use skep_volumes::left_behind::Departure;
 use super::*;
 use crate::collect::collect;
 use crate::deployment::Deployment;
-use crate::safeguards::OF_TASKS;
-
-const NAMES: [&str; OF_TASKS.len()] = [
-    "data",
-    "replaced",
-    "unpinned",
-    "behind",
-    "place",
-    "start-first",
-    "grace",
-    "image",
-    "anonymous",
-    "containers",
-    "writer",
-    "hardware",
-    "binds",
-    "files",
-    "address",
-    "projects",
-    "unread",
-];
 
 /// How a command reaches the nodes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Access {
     /// It has read all hosts before it plans.
     Hosts,
-    /// It has only asked a manager, and connects to other nodes when it needs them.
-    Manager,
-    /// The same with the limited login of `skep serve`.
+    /// It has the limited login of `skep serve`.
     Limited,
 }
 
@@ -101,6 +76,11 @@ impl Source for Recorded {
         Some(Catalog { volumes: [("n2".into(), vec![volume])].into(), ..Catalog::default() })
     }
 
+    async fn project_ports(&self, nodes: &BTreeSet<NodeName>) -> BTreeMap<NodeName, Vec<Listener>> {
+        let taken = Listener { port: "81/tcp".into(), program: "the project home".into(), is_local: false };
+        nodes.iter().map(|node| (node.clone(), vec![taken.clone()])).collect()
+    }
+
     async fn unobtainable(&self, questions: &[ImageQuestion]) -> Obstacles {
         let blocked = questions.iter().filter(|it| it.node.0 == "n3" && it.image == "app");
         blocked.map(|it| ((it.node.clone(), it.image.clone()), "no registry".to_owned())).collect()
@@ -118,42 +98,8 @@ fn home() -> Home {
     home
 }
 
-/// The safeguards that warn, refuse or add work. A question to the collector does not count.
-fn acting(plan: &impl Subject, access: Access, origin: Origin<'_>) -> String {
-    let home = home();
-    let no_hosts = BTreeMap::new();
-    let hosts = if access == Access::Hosts { home.world.view().hosts } else { &no_hosts };
-    let mut input = GateInput::new(&home.swarm, Home::layout(), hosts).with_origin(origin);
-    collect(plan, &mut input, &Recorded(access)).now_or_never().expect("recorded answers do not wait");
-    let mut pins = plan.own_pins();
-    let mut acting = Vec::new();
-    for (name, judge) in NAMES.into_iter().zip(OF_TASKS) {
-        let mut verdict = Verdict::default();
-        judge(&input, &plan.forecast(&input, &pins), &mut verdict);
-        pins.extend(verdict.pins.clone());
-        verdict.paths.clear();
-        verdict.questions.clear();
-        if verdict != Verdict::default() {
-            acting.push(name);
-        }
-    }
-    acting.join(" ")
-}
-
-fn of_hosts(plan: Plan) -> String {
-    acting(&plan, Access::Hosts, Origin::Swarm)
-}
-
 fn on_n2(actions: impl IntoIterator<Item = SwarmAction>) -> Plan {
     plan("n2", actions.into_iter().map(Action::Swarm))
-}
-
-fn at_n2(actions: impl IntoIterator<Item = SwarmAction>) -> String {
-    of_hosts(on_n2(actions))
-}
-
-fn of_services(change: &StackChange, access: Access) -> String {
-    acting(change, access, Origin::Swarm)
 }
 
 /// Brings a folder of a disk to n3, with two services.
@@ -211,60 +157,15 @@ fn deployed<T>(home: &Home, judge: impl FnOnce(&StackChange, Origin<'_>) -> T) -
     judge(&draft.change, Origin::Deployment(&draft))
 }
 
-macro_rules! table {
-    ($($($command:ident)|+: $($found:expr),* => $expected:expr;)*) => {
-        let _is_complete = |command: Command| match command { $($(Command::$command)|+ |)* Command::Other(_) => {} };
-        let mut wrong = Vec::new();
-        $(for found in [$($found),*] {
-            if found != $expected {
-                wrong.push(format!("{}: {found}", stringify!($($command)+)));
-            }
-        })*
-        assert_eq!(wrong, [""; 0]);
-    };
-}
-
 #[test]
-fn each_command_meets_the_safeguards_that_its_steps_concern() {
-    use Access::{Limited, Manager};
-    use SwarmAction::*;
-    const MOVES: &str = "data place image anonymous hardware binds address";
-    const LEAVES: &str = "data behind place image anonymous hardware binds address";
-    const DEPLOYS: &str = "data unpinned place image anonymous writer hardware address";
+fn the_limited_login_finds_missing_paths_and_devices_too() {
     let home = home();
-    let id = || "n2".to_owned();
-    let root = || PathBuf::from("/var/lib/docker");
-    let role = Role::Worker;
-    let advertise = skep_world::ip(2);
-    let turn = at_n2([Drain { node_id: id() }, Undrain { node_id: id() }]);
+    let no_hosts = BTreeMap::new();
+    let mut input = GateInput::new(&home.swarm, Home::layout(), &no_hosts);
     let restart = StackChange::restart(&Vec::from_iter(&home.swarm.services), &home.swarm);
-    let spread = StackChange { spreads: true, ..restart.clone() };
-    let revive = Revive { root: root(), advertise, from_backup: true, locked: false };
-    let deploy = |access| deployed(&home, |change, origin| acting(change, access, origin));
-    table! {
-        Up | Plan | Undo | UndoPlan: turn.clone(), at_n2([relabel("n2")]), at_n2([RestartEngine { node_id: id() }]) => MOVES;
-        Upgrade | UpgradePlan | NodeReboot | StackRecreateVolumes: turn => MOVES;
-        NodeDrain: at_n2([set("drain")]) => LEAVES;
-        NodeRm | SwarmLeave: at_n2([Leave { node_id: id(), role }]) => LEAVES;
-        NodePromote | NodeDemote: at_n2([Promote { node_id: id() }]), at_n2([Rejoin { node_id: id(), role, advertise }]) => MOVES;
-        NodeReplace: at_n2([Forget { node_id: id(), manager: false }]) => "data behind place image anonymous hardware binds";
-        SwarmBackup: at_n2([SaveState { root: root() }]) => MOVES;
-        SwarmRestore | SwarmRecover: at_n2([SetAside { root: root() }]), at_n2([revive]) => MOVES;
-        Shutdown: at_n2([PauseTasks]) => "data behind place anonymous";
-        VolumeMove | VolumeRestore | VolumeUse: of_hosts(arrival()) => "data place image anonymous hardware binds";
-        StackDeploy | StackDiff: deploy(Manager), deploy(Limited) => DEPLOYS;
-        // These read no host, so only the collector can let `hardware` and `binds` act.
-        StackRestart | StackRollback | StackSpread: of_services(&restart, Manager), of_services(&spread, Manager) => MOVES;
-        Serve: of_services(&restart, Limited) => MOVES;
-        StackRm: of_services(&StackChange::remove("web", &home.swarm), Manager) => "data place anonymous address";
-        NodeAdd: of_hosts(plan("n4", [Action::Swarm(Join { role, advertise })])) => "";
-        NodeActivate | Start: at_n2([set("active"), ResumeTasks { node_ids: vec![id()] }]) => "";
-        SwarmLock | SwarmRotateTokens | SwarmRotateCa: at_n2([SetLock { on: true }, ReplaceUnlockKey, ReplaceTokens, ReplaceRoot]) => "";
-        VolumeBackup | VolumeRepair: of_hosts(plan("n2", [Action::Backup(BackupAction::Check)])) => "";
-        // These have no plan, and change no service.
-        SwarmUnlock | ImagePush | ImageRm | ImagePrune | Bundle | Status | Audit | Ssh | Outdated
-            | StackLs | StackPs | StackLogs | StackExec | VolumeLs | ImageLs: of_hosts(Plan::default()) => "";
-    }
+    let verdict = collect(&restart, &mut input, &Recorded(Access::Limited)).now_or_never().unwrap();
+    let all = format!("{:?}", [verdict.warnings, verdict.refusals]);
+    assert!(!verdict.pins.is_empty() && all.contains("/etc/db.ini") && all.contains("stick"), "{all}");
 }
 
 #[test]
@@ -346,54 +247,16 @@ fn a_project_is_named_and_awaited_if_its_engine_stops_but_not_in_a_drain() {
     assert_eq!(judged(plan("n3", [Action::PowerOff])), "");
 }
 
-/// The recorded answers without those of one node.
-struct Without(NodeName);
-
-impl Source for Without {
-    async fn task_files(
-        &self,
-        services: &[&str],
-        nodes: &BTreeSet<NodeName>,
-    ) -> BTreeMap<NodeName, TaskFiles> {
-        let mut answers = Recorded(Access::Hosts).task_files(services, nodes).await;
-        answers.remove(&self.0);
-        answers
-    }
-
-    async fn survey(&self, paths: &Paths) -> BTreeMap<NodeName, Survey> {
-        let mut answers = Recorded(Access::Hosts).survey(paths).await;
-        answers.remove(&self.0);
-        answers
-    }
-
-    async fn catalog(&self, departures: BTreeMap<NodeName, Departure>) -> Option<Catalog> {
-        Recorded(Access::Hosts).catalog(departures).await
-    }
-
-    async fn unobtainable(&self, questions: &[ImageQuestion]) -> Obstacles {
-        Recorded(Access::Hosts).unobtainable(questions).await
-    }
-}
-
 #[test]
-fn a_node_that_does_not_answer_costs_no_pin_and_is_named() {
-    fn check(home: &Home, plan: &impl Subject) {
-        let without = |node: &str| {
-            let mut input = GateInput::new(&home.swarm, Home::layout(), home.world.view().hosts);
-            collect(plan, &mut input, &Without(node.into())).now_or_never().unwrap()
-        };
-        let names = |verdict: &Verdict, node| {
-            verdict.warnings.iter().any(|it| it.message.contains(&format!("cannot read {node}")))
-        };
-        let whole = without("none");
-        assert!(!whole.pins.is_empty());
-        for node in ["n2", "n3"] {
-            let verdict = without(node);
-            assert!(whole.pins.iter().all(|pin| verdict.pins.contains(pin)), "{node}");
-            assert!(names(&verdict, node) && !names(&whole, node), "{node}: {:?}", verdict.warnings);
-        }
+fn data_do_not_move_to_a_node_on_which_a_project_has_the_port() {
+    for (port, is_refused) in [(81, true), (82, false)] {
+        let mut home = Home::new();
+        let ports = json!({"Ports": [{"PublishedPort": port, "PublishMode": "host"}]});
+        home.swarm.services[1].edit(|json| json["Spec"]["EndpointSpec"] = ports.clone());
+        let verdict =
+            collect(&arrival(), &mut home.input(), &Recorded(Access::Hosts)).now_or_never().unwrap();
+        let is_it =
+            |it: &Finding| it.message.ends_with("on n3, because the project home has the port 81/tcp");
+        assert_eq!(verdict.refusals.iter().any(is_it), is_refused);
     }
-    let home = home();
-    check(&home, &on_n2([set("drain")]));
-    check(&home, &StackChange::restart(&Vec::from_iter(&home.swarm.services), &home.swarm));
 }
