@@ -241,5 +241,9 @@ fn a_dead_manager_is_one_error_with_its_cause_and_the_risk() {
         Status { unreachable, findings: vec![risk, down, commit.clone(), other.clone()], ..troubled() }
             .by_cause(&look);
     let message = format!("n3 is down, not ready\n{}\nthe swarm stops if another manager fails", no_route());
-    assert_eq!(status.findings, [finding(&["n3"], &message, &no_route().help.unwrap()), other, commit]);
+    let Fault { what, cause, help } = no_route();
+    assert_eq!(
+        status.findings,
+        [finding(&["n3"], &message, &help.unwrap()).seen(what, cause), other, commit]
+    );
 }
