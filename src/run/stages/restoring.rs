@@ -80,6 +80,25 @@ pub(super) async fn release(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome
     if services::deploy(flow, agenda).await != Outcome::Done {
         return Outcome::FAILED;
     }
+    let outcome = remove_dead_members(flow).await;
+    warn_of_outsiders(flow);
+    outcome
+}
+
+/// A machine that was removed while it was off is a member of the restored swarm again.
+fn warn_of_outsiders(flow: &Workflow<'_>) {
+    let view = flow.view();
+    let membership = view.membership();
+    if let Some(roster) = &membership.ours
+        && let Some(warning) = outsiders::warning(view.inventory, membership, roster)
+    {
+        flow.run.warn(&warning.remedy(
+            "to remove one that the backup has brought back, add it, and then run `skep node rm NODE`",
+        ));
+    }
+}
+
+async fn remove_dead_members(flow: &mut Workflow<'_>) -> Outcome {
     let dead = outsiders::after_restore(&flow.view());
     if dead.is_empty() {
         return Outcome::Done;
