@@ -34,7 +34,9 @@ pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Resul
         flow.show(decision.plan());
         return Ok(flow.end_for_all().await);
     }
+    let problems = plan.problems.clone();
     let is_done = execute::if_agreed(&mut flow, DO_THIS, |_| plan).await;
+    flow.findings.extend(problems);
     let id = flow.run.id().to_owned();
     let code = flow.end_for_all().await;
     if !is_done && has_upgraded(&id) {

@@ -180,8 +180,10 @@ pub(super) fn may_be_away(node: &NodeName, why: Absence, membership: &Membership
             ))
         }
         NodeStanding::Member { ready: true, .. } => costs_quorum(node, membership, not),
-        _ => {
-            let message = format!("{node}{not}: skep cannot tell whether the swarm works without it");
+        standing => {
+            let is_unread = matches!(standing, NodeStanding::Unknown(_));
+            let cause = if is_unread { ", because it cannot read that engine" } else { "" };
+            let message = format!("{node}{not}: skep cannot tell whether the swarm works without it{cause}");
             Some(Finding::of(
                 node,
                 message,
