@@ -69,6 +69,8 @@ pub(crate) struct Run<'a> {
     pub(crate) begun: Instant,
     pub(crate) downloads: Downloads,
     unread: Unread,
+    /// The paths that the stacks bind writable. They are read if a placed file differs.
+    written_paths: std::sync::OnceLock<Vec<PathBuf>>,
     /// Kept for the whole run, so that the user is asked once for each passphrase and password.
     identities: Arc<Identities>,
     /// The state of the inventory file that this run follows.
@@ -216,6 +218,7 @@ impl<'a> Run<'a> {
             begun: Instant::now(),
             downloads,
             unread: Unread::default(),
+            written_paths: Default::default(),
             identities: Arc::new(
                 Identities::from_env()
                     .with_penalties_in(this_computer::folder("XDG_CACHE_HOME", ".cache").join("penalties")),

@@ -6,6 +6,7 @@
 mod address;
 mod at_rest;
 pub mod before_update;
+pub(crate) mod carry;
 mod cause;
 mod copy;
 mod count;

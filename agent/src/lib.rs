@@ -10,6 +10,7 @@ pub mod facts;
 pub mod host;
 pub mod marks;
 pub mod mask;
+pub mod project;
 pub mod raft;
 pub mod resource;
 pub mod server;

@@ -32,7 +32,7 @@ pub use streams::Streams;
 
 use crate::backup::{before_update, standby};
 use crate::host::Host;
-use crate::wire;
+use crate::{project, wire};
 
 /// Runs `skep-agent` with these arguments (without the program's name).
 pub fn main(arguments: &[OsString]) -> ExitCode {
@@ -58,6 +58,10 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         }
         [overlay::COMMAND, ref addresses @ ..] => overlay::run(addresses),
         [data::COMMAND] => data::run(),
+        [project::COMMAND] => {
+            umask(Mode::S_IWGRP | Mode::S_IWOTH);
+            project::run()
+        }
         ["ask", ref words @ ..] => ask::run(words),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => match limited(&words) {
@@ -90,6 +94,7 @@ fn limited(words: &[&str]) -> Option<io::Result<()>> {
             println!("{}", wire::hello());
             crate::backup::limited(command)
         }
+        [project::log::COMMAND, name, service] => project::log::run(name, service),
         [pull::GET, name] => pull::run(name, None),
         [pull::ASK, name, other] => pull::run(name, Some(other)),
         _ => return None,

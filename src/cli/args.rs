@@ -10,7 +10,7 @@ use super::{
     swarm, templates, undo, upgrade, volume,
 };
 use crate::run::exit;
-use crate::run::options::{Changing, Common};
+use crate::run::options::Common;
 
 const EXAMPLES: &str = "Examples:
   skep init pi@192.168.2.1 192.168.2.2 192.168.2.3   write inventory/cluster.yml
@@ -47,7 +47,7 @@ pub(super) enum Command {
     #[command(
         after_help = "Examples:\n  skep up\n  skep up --yes --limit n3\n  skep up --replace-engine     replace engines from another source, node by node\n  skep up --reboot             reboot nodes with new boot settings, one after another\n  skep up --repair-clones      give nodes with copied SD cards their own identities\n  skep up --json --yes | jq .\n  skep up --take-over          take over from a run that no longer responds"
     )]
-    Up(Changing),
+    Up(super::up::Up),
     /// Show the cluster: nodes, roles, leader, quorum, and how many managers may fail
     #[command(
         after_help = "Examples:\n  skep status\n  skep status --watch    update it whenever something changes\n  skep status --web      a live page in the browser\n  skep status --notify --quiet   in cron: send a message if something breaks"

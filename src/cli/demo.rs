@@ -12,7 +12,7 @@ use crate::cli::plan::{self, Plan};
 use crate::cli::{lab, stack, status, up};
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::options::{Changing, Common};
+use crate::run::options::Common;
 
 /// Makes an image from the node's own perl, which every Debian has.
 const IMAGE: &str =
@@ -61,9 +61,9 @@ pub(super) async fn run(common: &Common, name: &str, nodes: u8) -> Result<u8, Fa
     say("plan");
     let planned = plan::run(&common, Plan::default()).await?;
     say("up --yes");
-    let first = up::run(&common, Changing::default()).await?;
+    let first = up::run(&common, up::Up::default()).await?;
     say("up --yes   # once more: nothing to do");
-    let second = up::run(&common, Changing::default()).await?;
+    let second = up::run(&common, up::Up::default()).await?;
     let (served, page) = serve_page(&common, &lab, &say).await?;
     say("status");
     let shown = status::run(&common, &Default::default()).await?;

@@ -6,9 +6,9 @@ use skep_view::report::{Cell, Table, Tone, error};
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::outdated;
+use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
 #[derive(Debug, Args)]
@@ -21,13 +21,13 @@ pub(super) struct Outdated {
 pub(super) async fn run(common: &Common, arguments: &Outdated) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Outdated)?;
-    let (session, manager, observed) = manager::connect(&run).await?;
-    let mut found = outdated::find(&manager, Some(&session), &observed).await;
+    let (flow, manager, observed) = Workflow::on_swarm(run).await?;
+    let mut found = outdated::find_all(flow.connections(), &manager, &observed).await;
     for (service, image) in std::mem::take(&mut found.pushed) {
         found.images.insert(service, image.name.clone());
         found.digests.insert(image.name, image.digest);
     }
-    session.finish().await;
+    flow.connections().leave().await;
     let (printer, mut table) = (common.printer(), Table::new(&["service", "image", "newest"]));
     for (service, image) in &found.images {
         let newest = &found.digests[image];

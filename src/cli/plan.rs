@@ -6,19 +6,21 @@ use crate::run::driver::{self, Goal, Request};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices};
-use crate::run::options::{Changing, Common};
+use crate::run::options::{Changing, Common, Conflicts};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Plan {
     #[command(flatten)]
     pub(super) changing: Changing,
+    #[command(flatten)]
+    conflicts: Conflicts,
     /// Exit with 3 if changes are pending
     #[arg(long)]
     pub(super) exit_code: bool,
 }
 
 pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure> {
-    let common = &common.with_one_plan();
+    let common = &arguments.conflicts.add_to(common.with_one_plan());
     let inventory = WholeInventory::load(common).await?;
     let request = Request::of(&inventory, choices(common, &arguments.changing));
     let if_pending = if arguments.exit_code { exit::PENDING } else { exit::OK };

@@ -1,12 +1,22 @@
 //! `skep up`: brings the hosts to the state in the inventory.
 
+use clap::Args;
+
 use crate::run::driver::{self, Goal, Request};
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices};
-use crate::run::options::{Changing, Common};
+use crate::run::options::{Changing, Common, Conflicts};
 
-pub(super) async fn run(common: &Common, arguments: Changing) -> Result<u8, Failure> {
-    let common = &common.with_one_plan();
+#[derive(Debug, Default, Args)]
+pub(super) struct Up {
+    #[command(flatten)]
+    changing: Changing,
+    #[command(flatten)]
+    conflicts: Conflicts,
+}
+
+pub(super) async fn run(common: &Common, arguments: Up) -> Result<u8, Failure> {
+    let common = &arguments.conflicts.add_to(common.with_one_plan());
     let inventory = WholeInventory::load(common).await?;
-    driver::run(common, Request::of(&inventory, choices(common, &arguments)), Goal::Apply).await
+    driver::run(common, Request::of(&inventory, choices(common, &arguments.changing)), Goal::Apply).await
 }

@@ -10,3 +10,4 @@ pub(super) mod outdated;
 pub(super) mod read_hosts;
 pub(super) mod settle;
 pub(super) mod unread;
+mod written_files;

@@ -8,6 +8,7 @@ use clap_complete::engine::ArgValueCandidates;
 use skep_exec::download::Mode;
 use skep_inventory::DEFAULT_PATH;
 use skep_inventory::model::NodeName;
+use skep_stack::project::sync::Winners;
 use skep_view::report::Printer;
 
 use crate::run::console::candidates;
@@ -69,6 +70,8 @@ pub(crate) struct Common {
     pub(crate) caller: Caller,
     #[arg(skip)]
     pub(crate) dialogue: Option<Dialogue>,
+    #[arg(skip)]
+    pub(crate) winners: Winners,
 }
 
 /// Who runs a command.
@@ -92,6 +95,31 @@ impl Common {
     /// Whether the debug log goes to standard error.
     pub(crate) fn logs(&self) -> bool {
         self.verbose > 1
+    }
+}
+
+/// Options for files that a node has changed.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct Conflicts {
+    /// If both you and a node have changed a file at or below this path of the node, keep the node's version
+    #[arg(long, value_name = "PATH", value_parser = path_on_node, hide_short_help = true)]
+    keep: Vec<PathBuf>,
+    /// Replace the node's version of this file with yours; a folder stands for the files in it that both have changed
+    #[arg(long, value_name = "PATH", value_parser = path_on_node, hide_short_help = true)]
+    overwrite: Vec<PathBuf>,
+}
+
+impl Conflicts {
+    pub(crate) fn add_to(self, common: Common) -> Common {
+        Common { winners: Winners { keep: self.keep, overwrite: self.overwrite }, ..common }
+    }
+}
+
+fn path_on_node(text: &str) -> Result<PathBuf, &'static str> {
+    if text.starts_with('/') {
+        Ok(text.into())
+    } else {
+        Err("write the whole path on the node, as the plan has it")
     }
 }
 

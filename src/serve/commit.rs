@@ -16,6 +16,8 @@ use skep_inventory::serve::GitRepository;
 use skep_plan::plan::serve::GIVEN_FILES;
 use skep_stack::ledger::{CommitRecord, Ledger, Standing};
 
+pub(super) use self::read::use_own_logins;
+pub(super) use self::stacks::note_failures;
 use super::checkout::Checkout;
 use super::reconcile::Reconciler;
 use super::sources::keyed_sum;

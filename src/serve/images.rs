@@ -1,5 +1,7 @@
 //! Gives services the image that their tag stands for now.
 
+mod projects;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -34,7 +36,7 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::image::replaced;
 use crate::run::stack::START_LIMIT;
-use crate::run::stack::outdated::{self, followed_tag};
+use crate::run::stack::outdated::{self, Running, followed_tag};
 
 use crate::run::image::resolve::complete_platforms;
 
@@ -49,7 +51,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         observed.services.iter().filter_map(|service| unpinned(policy, service)).collect::<Vec<_>>();
     observed.services.retain(|service| rule(policy, service) != ImageRule::Ignore);
     observed.services.sort_by(|one, other| one.name().cmp(other.name()));
-    let found = outdated::find(&reconciler.manager, None, &observed).await;
+    let found = outdated::find(&reconciler.manager, None, &observed, &Running::of_swarm(&observed)).await;
     let printer = reconciler.common.printer();
     found
         .unknown
@@ -57,7 +59,8 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         .for_each(|unknown| printer.note(&report::error(&unknown.message, None, printer.stderr())));
     let is_open = policy.is_open(jiff::Zoned::now().time());
 
-    let mut records = BTreeMap::new();
+    let mut records = ledger.images.clone();
+    records.retain(|service, _| projects::is_followed(policy, &observed, service));
     let mut due = Vec::new();
     for service in &observed.services {
         let Some((image, runs)) = followed_tag(service.spec()) else { continue };
@@ -107,6 +110,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         remove_replaced(reconciler, updated, &observed).await?;
         prepare_standbys(reconciler).await?;
     }
+    code = code.max(Box::pin(projects::follow(reconciler, is_open, &mut delays)).await?);
     let now = jiff::Timestamp::now();
     let why = delays.first().map(|why| shortened(why, 300));
     if why.is_some() != ledger.unchecked.is_some() {

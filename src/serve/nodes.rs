@@ -14,6 +14,7 @@ use skep_agent::wire::{self, Answer, Reply};
 use skep_base::words::shortened;
 use skep_exec::fleet::agent_commands::{AgentCommands, Answers};
 use skep_exec::fleet::frames;
+use skep_exec::project::AgentStarter;
 use skep_inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName};
 use skep_plan::cluster::revisions::Revisions;
 use skep_plan::cluster::{self, SWARM_LABEL};
@@ -87,6 +88,11 @@ impl Nodes {
         faults.retain(|name, _| self.inventory.node(name).is_some());
         self.readers.retain(|name, _| self.inventory.node(name).is_some());
         (hosts, faults)
+    }
+
+    /// The ways to the nodes that have answered in the last look.
+    pub(super) fn agents(&self) -> BTreeMap<NodeName, AgentStarter> {
+        self.readers.iter().filter_map(|(name, reader)| Some((name.clone(), reader.starter()?))).collect()
     }
 
     /// Whether this node's fault in the last look is one of the login. Such a fault says nothing about the node's
@@ -272,6 +278,23 @@ impl NodeReader {
         let mut printed = String::new();
         let _ = exec.stdout.take(NOISE).read_to_string(&mut printed).await;
         Ok(printed)
+    }
+
+    fn starter(&self) -> Option<AgentStarter> {
+        let way = (self.target.clone(), self.options.clone(), Arc::clone(&self.agent.as_ref()?.session));
+        Some(Arc::new(move |words| {
+            let (target, options, session) = way.clone();
+            Box::pin(async move {
+                match RunningAgent::start(&target, &options, Some(session), &words).await {
+                    Ok(RunningAgent { exec, .. }) => {
+                        Ok(Box::new(tokio::io::join(exec.stdout, exec.stdin)) as _)
+                    }
+                    Err(Missed::NoAnswer(fault) | Missed::NoLogin(fault)) => {
+                        Err(std::io::Error::other(fault.to_string()))
+                    }
+                }
+            })
+        }))
     }
 
     /// If this is cancelled, the connection ends. So no look gets the late answer to another.

@@ -11,6 +11,7 @@ use skep_inventory::Inventory;
 use skep_stack::compose::Document;
 use skep_stack::convert::{Content, FileObject, Service, Stack};
 use skep_stack::load::Project;
+use skep_stack::project::local::{LocalFiles, Source};
 
 /// A sum with a key that only the serving nodes have. So it says nothing about the secrets that it covers.
 pub(super) fn keyed_sum(key: &Key, parts: impl IntoIterator<Item = Vec<u8>>) -> String {
@@ -29,9 +30,15 @@ pub(super) fn of(
     inventory: &Inventory,
 ) -> BTreeMap<String, String> {
     // A specification lacks what only Compose can do.
-    let for_compose = inventory
-        .compose_on(&stack.name)
-        .map(|node| format!("{node} {}", Document::of(project, &inventory.files).text()));
+    let for_compose = inventory.compose_on(&stack.name).map(|node| {
+        let document = Document::of(project, &inventory.files);
+        let files = LocalFiles::read(project, &document, inventory, Source::Commit).record.files;
+        format!(
+            "{node} {}{}",
+            document.text(),
+            String::from_iter(files.iter().map(|file| json!(file).to_string()))
+        )
+    });
     let sum = |service: &Service| {
         let used = |kind, object: &FileObject| {
             service.spec().template().uses(kind).any(|(name, _)| name == object.name)

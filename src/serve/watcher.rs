@@ -71,6 +71,7 @@ impl<'a> Watcher<'a> {
             let watcher = details::Watcher { node: Some(self.installation.node.clone()), notes };
             if let Some(page) = &self.page {
                 let earlier = |problem: &_| self.messages.as_ref()?.since(problem);
+                page.reach(self.nodes.agents());
                 page.show(self.monitor.overview(&judged, watcher, earlier), &judged);
             }
             let pause = async {

@@ -1,5 +1,8 @@
 //! Stacks with `compose_on`, which Debian's Docker Compose runs.
 
+mod daily;
+mod own_files;
+mod starts;
 mod whole_host;
 
 use std::fs;
@@ -16,6 +19,11 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_project_in_an_overlay_outlasts_drains_reboots_and_power_cuts", overlay),
         ("a_single_container_is_made_again_once_with_all_its_settings", single_container),
         ("a_project_follows_its_data_and_never_starts_empty", moves),
+        ("caddy_and_mosquitto_live_in_their_folder", daily::life),
+        ("a_slow_start_is_awaited_and_the_way_back_is_whole", starts::patience),
+        ("a_project_is_built_and_runs_as_with_compose", starts::builds),
+        ("an_imported_project_keeps_its_own_files", own_files::imported),
+        ("placed_files_overwrite_nothing_that_a_service_has_written", own_files::placed),
     ]
 }
 
@@ -69,7 +77,7 @@ fn commands() {
     skep(bench, "stack ls").exits(0).prints("home (Compose on n1)").prints("4/4");
     skep(bench, "stack ps home").exits(0).prints("home-once-1").prints("exited (0)");
     skep(bench, "stack logs home web").exits(0).prints("web-1@n1 | serves sh");
-    skep(bench, "stack rollback home").exits(2).says("Compose runs home on n1");
+    skep(bench, "stack rollback home").exits(1).says("no previous version");
 
     let before = database();
     let second = &HOME.replace("one}", "two}");
@@ -92,7 +100,7 @@ fn commands() {
     skep(bench, "status").exits(1).prints("home_web").says("skep -i");
     write(bench, "key.txt", "other-sesame");
     skep(bench, "up").exits(0).prints("start   service home_web").prints("secrets.key").never("sesame");
-    assert_eq!(bench.on("n1", "cat /var/lib/skep-projects/home/files/*"), "other-sesame");
+    assert_eq!(bench.on("n1", "docker exec home-db-1 cat /run/secrets/key"), "other-sesame");
     skep(bench, "stack restart home_vpn").exits(0).prints("restarts home-web-1");
     assert_eq!(page().lines().count(), 4);
     bench.on("n1", "docker restart home-vpn-1");
@@ -233,18 +241,31 @@ fn moves() {
     assert_eq!(rows("n2"), "first\n");
     add_row("newest");
 
-    skep(bench, "volume move home_rows n1").exits(6).prints("skep stack rm home");
-    let refused = run_on("n1").exits(1).prints("without the data of home_rows, which are on n2");
-    let refused = refused.prints("without its anonymous volumes").never("after the steps above");
-    assert_eq!(bench.on("n1", "docker ps -aq"), "");
+    skep(bench, "volume move home_rows n1").exits(6).prints("change its `compose_on`");
+    bench.on("n2", "docker exec home-web-1 sh -c 'echo mine >/kept/file'");
+    bench.on("n1", "printf '#!/bin/sh\\ncase $1 in --extract) exit 2; esac; exec /bin/tar \"$@\"' | install /dev/stdin /usr/local/bin/tar");
+    run_on("n1").exits(1).says("runs again on n2");
+    assert_eq!(rows("n2"), "first\nnewest\n");
+    bench.on("n1", "rm /usr/local/bin/tar");
+    for (old, new) in [("n2", "n1"), ("n1", "n2")] {
+        run_on(new).exits(0).prints(&format!("home_rows from {old}"));
+        assert_eq!(rows(new), "first\nnewest\n");
+        assert_eq!(bench.on(new, "docker exec home-web-1 cat /kept/file"), "mine\n");
+        assert_eq!(bench.on(old, "docker ps -aq"), "");
+        skep(bench, "status").exits(0).never("warning");
+        skep(bench, "plan --exit-code").exits(0);
+    }
+
+    // A project that was removed takes nothing along.
     skep(bench, "stack rm home").exits(0);
+    let refused = run_on("n1").exits(1).prints("without the data of home_rows, which are on n2");
+    assert_eq!(bench.on("n1", "docker ps -aq"), "");
     for command in refused.stdout.split('`').filter(|part| part.starts_with("skep volume move")) {
         skep(bench, &command["skep ".len()..]).exits(0);
     }
     run_on("n1").exits(0);
     assert_eq!(rows("n1"), "first\nnewest\n");
-    assert_eq!(bench.on("n1", "grep -c hello /srv/compose/home/www/index.html"), "3\n");
-    assert_eq!(bench.on("n2", "docker ps -aq"), "");
+    assert_eq!(bench.on("n1", "grep -c hello /srv/compose/home/www/index.html"), "6\n");
     skep(bench, "status").exits(0);
 
     let inventory = fs::read_to_string(bench.inventory_path()).unwrap();

@@ -18,9 +18,9 @@ use super::{Mode, Presence, Snapshot, Source, unbound};
 use crate::host::{Fault, http};
 
 /// The folder that restic writes to.
-const PART: &str = "part";
+pub(super) const PART: &str = "part";
 /// Its name once it is complete and on the disk.
-const WHOLE: &str = "whole";
+pub(super) const WHOLE: &str = "whole";
 /// How many of the files that a restore lacks are named.
 const MOST_NAMED: usize = 10;
 
@@ -30,12 +30,7 @@ impl Worker<'_> {
             return Err(Fault::new(self.settings.repository(node), "this node finds no such repository")
                 .help("`backup.to` must be the same place for all nodes"));
         }
-        let mut disks = BTreeMap::new();
-        for (name, bytes) in volumes {
-            let folder = Site::of(self.engine, name)?.disk()?;
-            disks.entry(folder.metadata().map(|it| it.dev()).ok()).or_insert((folder, 0)).1 += bytes;
-        }
-        disks.values().try_for_each(|(folder, bytes)| check_room(folder, *bytes))
+        super::carry::check_room(self.host, volumes)
     }
 
     /// Where one of this node's snapshots is.

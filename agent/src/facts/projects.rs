@@ -2,11 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_docker::{Container, ContainerFile};
+use skep_docker::Container;
 
 use super::engine::ENGINE_ANSWER_LIMIT;
 use super::read::names_in;
 use crate::host::{Host, http, text};
+use crate::project::state;
 
 /// Each project has a folder here, which only root can open.
 pub const FOLDER: &str = "/var/lib/skep-projects";
@@ -70,11 +71,9 @@ impl Projects {
         };
         for container in Container::all(&get("/containers/json?all=true")?) {
             let Some(mut own) = ProjectContainer::of(&container) else { continue };
-            if let Some(owner) = container.network_owner() {
-                match (details(&own.id), details(owner)) {
-                    (Ok(guest), Ok(host)) => {
-                        own.is_cut_off = ContainerFile(&guest).has_started_before(ContainerFile(&host))
-                    }
+            if state::needs_details(&container) {
+                match (details(&own.id), container.network_owner().map(details).transpose()) {
+                    (Ok(details), Ok(of_owner)) => state::complete(&mut own, &details, of_owner.as_ref()),
                     // One container that hangs says nothing about the others.
                     (Err(cause), _) | (_, Err(cause)) => {
                         own.status = format!("its state is not known: {cause}")

@@ -61,7 +61,7 @@ impl Host {
 
 impl Folder {
     /// Opens a folder whose path only root can change.
-    pub(super) fn open(path: &Path) -> io::Result<Self> {
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
         File::open(path).map(Self)
     }
 

@@ -148,6 +148,24 @@ pub fn places(host: &Host) -> Vec<PathBuf> {
     Record::read(host).places.into_keys().collect()
 }
 
+/// The sum of the user's last version of each file.
+pub(crate) fn written(host: &Host) -> BTreeMap<PathBuf, String> {
+    let record = Record::read(host);
+    let mut all = BTreeMap::new();
+    for (path, own) in record.places {
+        all.extend(own.into_iter().map(|(name, known)| (below(&path, &name), known.sha256)));
+    }
+    all.extend(record.written);
+    all
+}
+
+/// Notes such sums without writing the files.
+pub(crate) fn note_written(host: &Host, sums: &BTreeMap<PathBuf, String>) -> Result<(), Fault> {
+    let mut record = Record::read(host);
+    record.written.extend(sums.clone());
+    record.write(host)
+}
+
 impl Kind for Tree {
     type Key = Asked;
     type Desired = Desired;

@@ -85,6 +85,21 @@ impl<'a> ContainerFile<'a> {
         error.contains(&format!(":{number} failed: port is already allocated"))
     }
 
+    /// Why the engine could not start it. None while it runs.
+    pub fn start_error(self) -> Option<&'a str> {
+        self.0["State"]["Error"].as_str().filter(|error| !error.is_empty() && self.is_running() != Some(true))
+    }
+
+    /// Whether the last run of its health check has succeeded. None before the first.
+    pub fn has_passed_its_last_probe(self) -> Option<bool> {
+        Some(self.0["State"]["Health"]["Log"].as_array()?.last()?["ExitCode"] == 0)
+    }
+
+    /// How often the engine has started it again.
+    pub fn restarts(self) -> u64 {
+        self.0["RestartCount"].as_u64().unwrap_or_default()
+    }
+
     /// Its mounts.
     pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
         self.0["MountPoints"].as_object().into_iter().flat_map(|all| all.values()).map(ContainerMount)

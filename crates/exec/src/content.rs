@@ -37,6 +37,24 @@ pub async fn read(
     is_secret: bool,
 ) -> Result<SecretSlice<u8>, Diagnostic> {
     let odd = |message: String, help: &str| Diagnostic::error(&object.place, message, help);
+    let bytes = of_any_size(project, object).await?;
+    let largest = if is_secret { LARGEST_SECRET } else { LARGEST_CONFIG };
+    match bytes.expose_secret().len() {
+        0 if matches!(object.content, None | Some(Content::Driver)) => Ok(bytes),
+        0 => Err(odd(format!("`{}` is empty", object.name), "engines refuse empty configs and secrets")),
+        length if length > largest => {
+            let help = "put the file on a share or into the image";
+            Err(odd(format!("`{}` has {length} bytes; engines accept at most {largest}", object.name), help))
+        }
+        _ => Ok(bytes),
+    }
+}
+
+pub(crate) async fn of_any_size(
+    project: &Project,
+    object: &FileObject,
+) -> Result<SecretSlice<u8>, Diagnostic> {
+    let odd = |message: String, help: &str| Diagnostic::error(&object.place, message, help);
     let bytes = match object.content.as_ref() {
         None | Some(Content::Driver) => return Ok(Vec::new().into()),
         Some(Content::Text(text)) => text.clone().into_bytes(),
@@ -63,16 +81,7 @@ pub async fn read(
             })?
         }
     };
-    let bytes = SecretSlice::from(bytes);
-    let largest = if is_secret { LARGEST_SECRET } else { LARGEST_CONFIG };
-    match bytes.expose_secret().len() {
-        0 => Err(odd(format!("`{}` is empty", object.name), "engines refuse empty configs and secrets")),
-        length if length > largest => {
-            let help = "put the file on a share or into the image";
-            Err(odd(format!("`{}` has {length} bytes; engines accept at most {largest}", object.name), help))
-        }
-        _ => Ok(bytes),
-    }
+    Ok(bytes.into())
 }
 
 /// The variable with the path of `serve.age_key`.

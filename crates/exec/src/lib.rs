@@ -8,4 +8,5 @@ pub mod data;
 pub mod download;
 pub mod fleet;
 pub mod overlay;
+pub mod project;
 pub mod scheduler;

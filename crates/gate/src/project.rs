@@ -1,46 +1,37 @@
 //! The plan of a Compose project at the gate.
 
 mod deployment;
+mod heirs;
 mod images;
+mod moving;
+mod on_node;
+mod outdated;
+mod rollout;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
-use skep_agent::facts::projects::ProjectContainer;
-use skep_docker::{Container, Network, SwarmSnapshot};
+use skep_docker::{Container, SwarmSnapshot};
 use skep_inventory::model::{Inventory, NodeName, Stack};
 use skep_plan::plan::layout::Layout;
-use skep_stack::compose::{Document, Note, ProjectService};
-use skep_stack::image_store::Stored;
+use skep_stack::compose::{Document, ProjectService};
+use skep_stack::listeners::Listener;
 use skep_stack::pins::Pin;
 use skep_stack::plan::{ProjectPlan, ServiceAction, ServicePlan, StackPlan};
 use skep_stack::workloads::{self, Workload};
 use skep_volumes::Catalog;
 
-pub use self::deployment::{Deployment, Orphans, Rollout, SET_ASIDE};
+pub use self::deployment::{Deployment, Orphans, SET_ASIDE};
+pub use self::heirs::Heirs;
 pub use self::images::{NewerImages, choose_images, images_to_look_up};
+pub use self::moving::{DataMove, Moved, Route};
+pub use self::on_node::OnNode;
+pub use self::rollout::Rollout;
 use crate::safeguards::project_files::OF_PROJECTS;
+use crate::safeguards::project_folder::OF_FOLDERS;
 use crate::{Decision, Forecast, GateInput, Subject, Verdict};
-
-/// What a node has, as far as it concerns one project.
-#[derive(Default)]
-pub struct OnNode {
-    /// The files of the last deployment that worked. Before the first one, those from which the user has started it.
-    pub last: Option<Document>,
-    /// None unless skep looks after the project there.
-    pub note: Option<Note>,
-    /// All its containers.
-    pub containers: Vec<Container>,
-    /// What those of the project do.
-    pub states: Vec<ProjectContainer>,
-    /// All its images.
-    pub images: Vec<Stored>,
-    /// All its networks.
-    pub networks: Vec<Network>,
-    /// The names of all its volumes, and the paths of the project that exist.
-    pub storage: BTreeSet<String>,
-}
 
 /// What the safeguards judge the plan of a project by.
 pub struct ProjectInput<'a> {
@@ -50,16 +41,20 @@ pub struct ProjectInput<'a> {
     pub swarm: &'a SwarmSnapshot,
     /// What the inventory says.
     pub layout: Layout,
+    /// The folders of shares on their servers, which have backups of their own.
+    pub exported: Vec<PathBuf>,
     /// The stacks of the inventory.
     pub stacks: &'a [Stack],
     /// Its containers on the nodes that it leaves.
     pub elsewhere: Vec<Container>,
     /// What all nodes have of the [`ProjectChange::unsure_data`].
     pub catalog: Catalog,
-    /// The bound paths of which this computer has a version, each with its path here.
-    pub local: BTreeMap<String, String>,
-    /// The ports that its files publish, such as `53/udp`, each with the key of its service.
-    pub ports: Vec<(String, String)>,
+    /// Why nothing is sent of some paths beside the compose file.
+    pub unsent: BTreeMap<PathBuf, String>,
+    /// Why the node's Compose refuses the files.
+    pub objection: Option<String>,
+    /// The ports of the node's own programs.
+    pub listeners: BTreeSet<Listener>,
     /// All that runs now.
     pub workloads: Vec<Workload<'a>>,
 }
@@ -86,48 +81,29 @@ pub enum Work {
     Remove,
 }
 
+/// What a project writes to is its data, also if `files` has placed it.
+fn layout(inventory: &Inventory) -> Layout {
+    let mut layout = Layout::of(inventory);
+    layout.shared.retain(|path| inventory.files.iter().all(|placed| placed.to != *path));
+    layout
+}
+
 impl<'a> ProjectInput<'a> {
     /// The input before any other node was asked.
     pub fn new(on_node: &'a OnNode, swarm: &'a SwarmSnapshot, inventory: &'a Inventory) -> Self {
         Self {
             on_node,
             swarm,
-            layout: Layout::of(inventory),
+            layout: layout(inventory),
+            exported: inventory.shares.iter().map(|share| share.path.clone()).collect(),
             stacks: &inventory.stacks,
             elsewhere: Vec::new(),
             catalog: Catalog::default(),
-            local: BTreeMap::new(),
-            ports: Vec::new(),
+            unsent: BTreeMap::new(),
+            objection: None,
+            listeners: BTreeSet::new(),
             workloads: workloads::all(swarm, [], Some(inventory)),
         }
-    }
-}
-
-impl OnNode {
-    /// The containers of a project, by the keys of their services.
-    pub fn of_project(&self, project: &str) -> BTreeMap<&str, Vec<&Container>> {
-        let mut all = BTreeMap::<_, Vec<_>>::new();
-        for container in &self.containers {
-            if let Some((own, key)) = container.place_in_compose()
-                && own == project
-            {
-                all.entry(key).or_default().push(container);
-            }
-        }
-        all
-    }
-
-    pub(crate) fn of_service(&self, service: ProjectService<'_>) -> Vec<&Container> {
-        self.containers.iter().filter(|container| service.has(container)).collect()
-    }
-
-    /// The single container whose place a service is about to take. A killed run may have set it aside.
-    pub(crate) fn replaced_by(&self, service: ProjectService<'_>) -> Option<&Container> {
-        let name = service.replaces()?.name;
-        let is_it = |one: &&Container| {
-            one.name() == name || (self.last.is_none() && one.name().strip_suffix(SET_ASIDE) == Some(name))
-        };
-        self.containers.iter().filter(|one| one.place_in_compose().is_none()).find(is_it)
     }
 }
 
@@ -166,13 +142,14 @@ impl ProjectChange {
             starting.flat_map(ProjectService::storage).filter(|one| one.is_writable).map(|one| one.name);
         let unsure =
             data.filter(|name| layout.stays_behind(name) && (is_new || !on_node.storage.contains(name)));
-        Vec::from_iter(BTreeSet::from_iter(unsure))
+        let moves = |name: &String| self.rollout().is_some_and(|rollout| rollout.moves(name));
+        Vec::from_iter(BTreeSet::from_iter(unsure.filter(|name| !moves(name))))
     }
 
     /// Lets the safeguards judge it.
     pub fn decide(&self, input: &ProjectInput<'_>) -> Decision<Self> {
         let mut verdict = Verdict::default();
-        for judge in OF_PROJECTS {
+        for judge in OF_PROJECTS.iter().chain(&OF_FOLDERS) {
             judge(self, input, &mut verdict);
         }
         Decision::of(self, verdict, &GateInput::new(input.swarm, input.layout.clone(), &BTreeMap::new()))

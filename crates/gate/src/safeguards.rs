@@ -15,6 +15,7 @@ mod place;
 mod placed_files;
 pub(crate) mod ports;
 pub(crate) mod project_files;
+pub(crate) mod project_folder;
 mod projects;
 mod replaced_data;
 mod start_first;

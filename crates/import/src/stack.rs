@@ -66,6 +66,8 @@ pub struct File {
     pub content: Vec<u8>,
     /// Whether it has secrets, so that only the user may read it, and git must ignore it.
     pub is_private: bool,
+    /// The mode that it has on the node, if a container uses it as it is.
+    pub mode: Option<u32>,
 }
 
 /// Writes the files of a stack.
@@ -153,7 +155,7 @@ impl<'a> Writer<'a> {
 
 impl Imported {
     fn add(&mut self, path: &str, content: Vec<u8>, is_private: bool) {
-        self.files.insert(path.to_owned(), File { content, is_private });
+        self.files.insert(path.to_owned(), File { content, is_private, mode: None });
     }
 
     fn with_ignore_file(mut self) -> Self {

@@ -14,4 +14,5 @@ pub mod checks;
 pub mod cluster;
 pub mod edit;
 pub mod plan;
+pub mod project_rules;
 pub mod rules;

@@ -41,7 +41,7 @@ pub fn of_node(node: &Member) -> Option<IpAddr> {
     as_manager.map(|address| address.ip()).or_else(|_| node.address().parse()).ok()
 }
 
-fn at(address: IpAddr, port: Port<'_>) -> Option<String> {
+pub(crate) fn at(address: IpAddr, port: Port<'_>) -> Option<String> {
     let address = SocketAddr::new(address, port.number.try_into().ok()?);
     Some(match (port.protocol, port.target) {
         ("tcp", 443 | 8443 | 9443) => format!("https://{address}"),
@@ -50,7 +50,7 @@ fn at(address: IpAddr, port: Port<'_>) -> Option<String> {
     })
 }
 
-fn routes(labels: Labels<'_>) -> Vec<String> {
+pub(crate) fn routes(labels: Labels<'_>) -> Vec<String> {
     if labels.get("traefik.enable") == Some("false") {
         return Vec::new();
     }

@@ -4,14 +4,16 @@
 //! changes with paths and with its version, so Compose would restart what has not changed.
 
 mod binds;
-mod document;
+pub(crate) mod document;
+mod for_compose;
 mod note;
 mod service;
 #[cfg(test)]
 mod tests;
 
 use skep_docker::{Member, SwarmSnapshot};
-use skep_inventory::Diagnostic;
+use skep_inventory::yaml::Yaml;
+use skep_inventory::{Diagnostic, Severity};
 
 use crate::convert::{Stack, convert};
 use crate::load::Project;
@@ -35,27 +37,30 @@ pub fn members<'s>(project: &str, swarm: &'s SwarmSnapshot) -> Vec<&'s Member> {
     swarm.members.iter().filter(|member| member.labels().get(&label_key(project)).is_some()).collect()
 }
 
-/// Keeps only the problems that Compose has too. Of the stack, only names, images, mounts, configs and secrets count.
+/// Keeps only the errors that skep must judge itself. Of the stack, only names, images, mounts, configs and secrets count.
 pub fn check(project: &mut Project) -> Stack {
-    let (stack, problems) = convert(project, &project.name);
-    project.problems.extend(problems.into_iter().filter(Diagnostic::is_error));
+    name_built_images(project);
+    let (stack, mut doubts) = convert(project, &project.name);
+    doubts.retain(|doubt| doubt.is_error() && !doubt.of_swarm);
+    // Compose knows more keys and values than skep, so the plan asks it.
+    if !stack.services.is_empty() {
+        doubts.iter_mut().for_each(|doubt| doubt.severity = Severity::Warning);
+    }
     project.problems.retain(|problem| !problem.of_swarm);
+    project.problems.extend(doubts);
     for job in stack.services.iter().filter(|service| service.spec().is_scheduled()) {
         let message = format!("`{}` has a schedule, but skep runs jobs only in the swarm", job.key);
         project.problems.push(Diagnostic::error(&job.place, message, "move it to a stack of the swarm"));
     }
-    for service in project.root.nearest("services").entries() {
-        if service.value.get("image").is_none()
-            && service.value.get("build").is_some()
-            && project.is_active(&service.value)
-        {
-            let message = format!("`{}` has no `image`, and skep builds none", service.key);
-            project.problems.push(Diagnostic::error(
-                service,
-                message,
-                "build it, name it in `image`, and run `skep image push`",
-            ));
+    stack
+}
+
+fn name_built_images(project: &mut Project) {
+    for service in project.root.get_mut("services").into_iter().flat_map(Yaml::entries_mut) {
+        if service.value.get("image").is_none() && service.value.get("build").is_some() {
+            service
+                .value
+                .set("image", Yaml::text(document::built_name(&project.name, &service.key), &service.place));
         }
     }
-    stack
 }

@@ -22,7 +22,9 @@ pub fn config(project: &Project) -> Value {
     }
     for section in ["networks", "volumes", "configs", "secrets"] {
         let declared = take_map(top, section);
-        let used = services.values().flat_map(|service| names(&service[section]));
+        let used = services
+            .values()
+            .flat_map(|service| names(&service[section]).chain(names(&service["build"][section])));
         let used: Map<_, _> =
             used.map(|key| (key.to_owned(), resource(project, section, key, declared.get(key)))).collect();
         if !used.is_empty() {
@@ -41,7 +43,7 @@ fn take_map(map: &mut Map<String, Value>, key: &str) -> Map<String, Value> {
 }
 
 /// The keys of the networks, volumes, configs or secrets in this part of a service.
-fn names(part: &Value) -> impl Iterator<Item = &str> {
+pub(crate) fn names(part: &Value) -> impl Iterator<Item = &str> {
     let items = part
         .as_array()
         .into_iter()
@@ -145,16 +147,16 @@ fn complete(project: &Project, path: &str, node: &Yaml, map: &mut Map<String, Va
         "services.*.secrets" => vec![("target", escaped(&format!("/run/secrets/{}", text("source"))))],
         "services.*.volumes" if text("type") == "bind" => {
             map.insert("source".to_owned(), full_path(project, node.nearest("source")));
-            if text(UNUSED_OPTION).eq_ignore_ascii_case("z")
-                && let Value::Object(bind) = map.entry("bind").or_insert(json!({}))
-            {
-                bind.insert("selinux".to_owned(), text(UNUSED_OPTION).into());
-            }
             node.get(SHORT).map(|_| ("bind", json!({}))).into_iter().collect()
         }
         "services.*.volumes" if node.get(SHORT).is_some() => vec![("volume", json!({}))],
         _ => Vec::new(),
     };
+    if text(UNUSED_OPTION).eq_ignore_ascii_case("z")
+        && let Value::Object(bind) = map.entry("bind").or_insert(json!({}))
+    {
+        bind.insert("selinux".to_owned(), text(UNUSED_OPTION).into());
+    }
     for (key, value) in defaults {
         map.entry(key).or_insert(value);
     }

@@ -222,7 +222,7 @@ fn mesh_needs_free_ports(nodes: &[Member]) -> bool {
 
 const NO_MESH: &str = "the routing mesh of Docker 29.8 and newer cannot get it there";
 
-const RESOLVED: &str = "on these nodes, write the lines `[Resolve]` and `DNSStubListener=no` to \
+pub(crate) const RESOLVED: &str = "on these nodes, write the lines `[Resolve]` and `DNSStubListener=no` to \
     /etc/systemd/resolved.conf.d/no-stub.conf, then run `ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf` and \
     `systemctl restart systemd-resolved`; they keep their name servers";
 

@@ -32,6 +32,7 @@ pub mod placement;
 pub mod plan;
 pub mod plugins;
 pub mod program;
+pub mod project;
 pub mod pushed;
 pub mod removals;
 pub mod replaced_images;

@@ -32,8 +32,13 @@ pub(super) fn service(service: &mut Yaml, problems: &mut Vec<Diagnostic>) {
     });
     change(service, "depends_on", |node| mapping(node, problems, dependency));
     for key in ["command", "entrypoint"] {
+        if let Some(written) = service.get(key).cloned() {
+            // A later file replaces this too.
+            service.set(&written_key(key), Yaml { mark: written.mark.or(Some(Mark::Override)), ..written });
+        }
         change(service, key, |node| command(node, problems));
     }
+    change(service, "build", |node| build(node, problems));
     change(service, "ports", |node| with_port_defaults(list_of(node, problems, port)));
     change(service, "volumes", |node| list_of(node, problems, volume));
     for key in ["configs", "secrets"] {
@@ -123,6 +128,22 @@ fn host(item: &Yaml, text: &str) -> Result<Vec<Yaml>, Diagnostic> {
         return Err(Diagnostic::error(item, format!("`{text}` has no {lacks}"), "write `NAME=ADDRESS`"));
     }
     Ok(vec![Yaml::text(format!("{name}:{}", address.trim_matches(['[', ']'])), &item.place)])
+}
+
+/// The key with a command as the user has written it. Compose splits a text in another way than `docker stack`.
+pub(super) fn written_key(key: &str) -> String {
+    format!("x-skep-{key}")
+}
+
+fn build(mut node: Yaml, problems: &mut Vec<Diagnostic>) -> Yaml {
+    if scalar::text(&node).is_some() {
+        return Yaml::of_pairs([("context", node.clone())], &node);
+    }
+    for key in ["args", "labels", "additional_contexts"] {
+        change(&mut node, key, |node| mapping(node, problems, pair));
+    }
+    change(&mut node, "secrets", |node| list_of(node, problems, file));
+    node
 }
 
 fn command(node: Yaml, problems: &mut Vec<Diagnostic>) -> Yaml {

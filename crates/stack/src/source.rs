@@ -1,6 +1,6 @@
 //! The files of a project, and the problems in them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use skep_base::words::list;
@@ -16,6 +16,8 @@ pub struct Sources {
     files: Vec<Source>,
     /// Also the files that were not there.
     pub(super) asked: BTreeSet<PathBuf>,
+    /// The paths beside them that a project binds or builds from, by their paths on its node.
+    pub(super) beside: BTreeMap<PathBuf, PathBuf>,
     /// The variables that they use and that are not set, each with its warning.
     pub(super) unset: Vec<(String, Diagnostic)>,
 }

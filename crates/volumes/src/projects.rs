@@ -50,7 +50,7 @@ impl Catalog {
         };
         let message = format!("the project {name} uses {} on {node}", volumes[0]);
         let help = format!(
-            "run `skep stack rm {name}` first, which keeps its data; afterwards, set its `compose_on`, and run `skep up`"
+            "to move it with its data, change its `compose_on`, and run `skep up`; `skep stack rm {name}` only stops it"
         );
         Err(Finding::of(node, message, help))
     }
@@ -64,7 +64,12 @@ impl Catalog {
         }
         let is_awaited = self.entry(node, volume).is_some_and(|entry| entry.presence == Presence::Awaited);
         let real = self.valid_on(volume).into_iter().find(|other| other != node);
-        if real.is_none() && exists && self.has_files(node, volume) && !is_awaited {
+        // What `files` has placed on a new node are not the data.
+        let has_run_elsewhere =
+            compose::members(project, &self.swarm).iter().any(|member| member.name() != node.0)
+                || self.newest_backup(volume).is_some_and(|(of, _)| of != node);
+        let is_only_placed = has_run_elsewhere && !self.layout.stays_behind(volume);
+        if real.is_none() && exists && self.has_files(node, volume) && !is_awaited && !is_only_placed {
             return None;
         }
         let word = typed_word(volume);

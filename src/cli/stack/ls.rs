@@ -47,7 +47,7 @@ pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> 
     let outdated = if arguments.offline {
         Outdated::default()
     } else {
-        outdated::find(&manager, flow.fleet.sessions.values().next(), &observed).await
+        outdated::find_all(flow.connections(), &manager, &observed).await
     };
     let of_projects = commands::services(flow.connections(), &observed).await;
     flow.connections().leave().await;

@@ -270,7 +270,9 @@ impl<'a> Run<'a> {
         let fleet::Survey { facts, observed, clock_offset_ms, .. } = seen?;
         let machine = Some(facts.system.fingerprint()).filter(|known| !known.is_empty());
         (self.sink)(Event::Surveyed { node: name.clone(), machine });
-        Ok(Host { facts, observed, clock_offset_ms })
+        let mut host = Host { facts, observed, clock_offset_ms };
+        Box::pin(super::written_files::protect(self, session, &mut host)).await;
+        Ok(host)
     }
 
     /// Takes a host's run lock. If the run that holds the lock was killed, this waits until its agent has finished the

@@ -2,7 +2,11 @@
 
 pub(crate) mod commands;
 pub(super) mod deploy;
+pub(crate) mod images;
+pub(crate) mod rollback;
 pub(crate) mod select;
+pub(crate) mod target;
+pub(crate) mod work;
 
 use std::time::Duration;
 

@@ -60,7 +60,7 @@ fn create(folder: &Path, files: &BTreeMap<String, File>) -> io::Result<()> {
         for (path, file) in files.iter().filter(|(_, file)| file.is_private == is_private) {
             let path = unfinished.path().join(path);
             path.parent().map_or(Ok(()), fs::create_dir_all)?;
-            atomic::write(&path, &file.content, if is_private { 0o600 } else { 0o644 })?;
+            atomic::write(&path, &file.content, file.mode.unwrap_or(if is_private { 0o600 } else { 0o644 }))?;
         }
     }
     fs::set_permissions(unfinished.path(), fs::Permissions::from_mode(0o755))?;
@@ -77,8 +77,9 @@ mod tests {
     fn a_folder_is_written_once_and_never_over_other_files() {
         let home = tempfile::tempdir().unwrap();
         let folder = home.path().join("stacks/web");
-        let files =
-            |text: &str| [("a/key".to_owned(), File { content: text.into(), is_private: true })].into();
+        let files = |text: &str| {
+            [("a/key".to_owned(), File { content: text.into(), is_private: true, mode: None })].into()
+        };
         assert!(write(&folder, &files("dropped")).is_ok());
         assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0);
         assert!(write(&folder, &files("one")).map(NewFolder::keep).is_ok());

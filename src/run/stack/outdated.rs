@@ -15,6 +15,9 @@ use skep_stack::login::Logins;
 use skep_stack::plan::advice;
 use skep_stack::pushed::{self, Pushed};
 
+use super::compose::images;
+use crate::run::nodes::connections::Connections;
+
 #[derive(Default)]
 pub(crate) struct Outdated {
     /// The name of the image, by service.
@@ -31,26 +34,61 @@ pub(crate) struct Outdated {
     pub(crate) pushed: BTreeMap<String, Pushed>,
 }
 
+/// A service whose file names a tag.
+pub(crate) struct Running {
+    pub(crate) service: String,
+    /// The tag, and the digest that runs. None if no registry has named one.
+    pub(crate) image: Option<(String, String)>,
+}
+
+impl Running {
+    pub(crate) fn new(service: String, image: &str) -> Self {
+        Self { service, image: tag_and_digest(image) }
+    }
+
+    /// Those of a swarm.
+    pub(crate) fn of_swarm(swarm: &SwarmSnapshot) -> Vec<Self> {
+        let has_tag =
+            |spec: &Spec| followed_tag(spec).is_some() || Image::read(spec.image()).exact_digest().is_none();
+        swarm
+            .specs()
+            .filter(|spec| has_tag(spec))
+            .map(|spec| Self::new(spec.name().to_owned(), spec.image()))
+            .collect()
+    }
+}
+
+/// Looks at the services of the swarm and of all projects.
+pub(crate) async fn find_all(
+    connections: Connections<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+) -> Outdated {
+    let (projects, unread) = Box::pin(images::deployed(connections, swarm, |_| true)).await;
+    let mut all = Running::of_swarm(swarm);
+    all.extend(projects.iter().flat_map(|project| project.running()).map(|(_, running)| running));
+    let mut found = find(manager, connections.fleet.sessions.values().next(), swarm, &all).await;
+    found.unknown.extend(unread);
+    found
+}
+
 /// Asks the registries from this computer. An engine would download the manifest, which Docker Hub counts as a pull.
 pub(crate) async fn find(
     manager: &Manager,
     session: Option<&HostSession>,
     swarm: &SwarmSnapshot,
+    services: &[Running],
 ) -> Outdated {
     let mut tags: BTreeMap<String, Vec<(&str, String)>> = BTreeMap::new();
     let (mut outdated, logins) = (Outdated::default(), Logins::of_environment());
-    for service in &swarm.services {
-        let spec = service.spec();
-        match followed_tag(spec) {
+    for Running { service, image } in services {
+        match image.clone() {
             Some((tag, digest)) => match pushed::find(swarm, &tag) {
                 Some((_, newest)) if newest.digest == digest => {}
-                Some((_, newest)) => _ = outdated.pushed.insert(service.name().to_owned(), newest),
-                None => tags.entry(tag).or_default().push((service.name(), digest)),
+                Some((_, newest)) => _ = outdated.pushed.insert(service.clone(), newest),
+                None => tags.entry(tag).or_default().push((service, digest)),
             },
-            None if Image::read(spec.image()).exact_digest().is_none() => {
-                outdated.unpinned.push(service.name().to_owned())
-            }
-            None => {}
+            None => outdated.unpinned.push(service.clone()),
         }
     }
     if tags.is_empty() {
@@ -81,7 +119,11 @@ pub(crate) async fn find(
 /// The image of a stack's service with its tag, and the digest that runs. None if its file names a digest.
 pub(crate) fn followed_tag(spec: &Spec) -> Option<(String, String)> {
     spec.written_image().filter(|written| !written.contains('@'))?;
-    let image = Image::read(spec.image());
+    tag_and_digest(spec.image())
+}
+
+fn tag_and_digest(name: &str) -> Option<(String, String)> {
+    let image = Image::read(name);
     let (tag, digest) = (Some(image.written_tag()?.to_owned()), image.exact_digest()?);
     Some((Image { tag, digest: None, ..image }.familiar(), digest))
 }

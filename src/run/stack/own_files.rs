@@ -5,19 +5,24 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use skep_agent::project::Home;
+use skep_agent::project::compose_file::USUAL;
 use skep_base::words::shell_word;
 use skep_exec::fleet::HostSession;
+use skep_exec::project::small_files;
 use skep_import::stack::Imported;
 use skep_import::stack::own_files::{Origin, SWARM_FILE, below};
 use skep_import::stack::project::Project;
 use skep_inventory::Inventory;
-use skep_stack::convert::{Stack, convert};
+use skep_stack::convert::Stack;
 use skep_stack::load;
-use skep_stack::plan::Images;
+use skep_stack::plan::{Images, advice};
+use skep_stack::project::local;
+use skep_stack::project::sync::some_of;
 use tempfile::TempDir;
 
 use super::options::Sources;
-use super::project;
+use super::{compose, project};
 use crate::run::nodes::connections::Connections;
 
 /// The largest file, in bytes.
@@ -53,6 +58,23 @@ pub(super) async fn as_they_are(
     found: &Project<'_>,
     origin: &Origin,
 ) -> Result<Imported, String> {
+    let mut imported = below_top(connections, found, origin, &origin.folder).await;
+    // Its files may name others such as `../common.env`.
+    for top in std::iter::successors(origin.above(), Origin::above).take(2) {
+        if let Err(why) = imported {
+            imported = below_top(connections, found, &top, &origin.folder).await.map_err(|_| why);
+        }
+    }
+    imported
+}
+
+/// Copies what is below the folder of `origin`. The project's own `folder` is that one, or is in it.
+async fn below_top(
+    connections: Connections<'_>,
+    found: &Project<'_>,
+    origin: &Origin,
+    folder: &Path,
+) -> Result<Imported, String> {
     let scratch = scratch()?;
     let here = Copies {
         inventory: connections.run.inventory,
@@ -63,15 +85,51 @@ pub(super) async fn as_they_are(
     };
     let (files, _) = copy(connections, found, &Copies { profile: Some("*"), ..here }).await?;
     let mut request = here.request(&origin.compose_files)?;
-    request.environment.insert("PWD".to_owned(), origin.folder.display().to_string());
-    let mut own = load::load(&request);
-    own.problems.extend(convert(&own, found.name).1);
-    match own.problems.iter().find(|problem| problem.is_error() && !problem.of_swarm) {
-        Some(problem) => {
-            Err(problem.message.replace(&*here.folder.to_string_lossy(), &origin.folder.to_string_lossy()))
-        }
-        None => Ok(found.with_files_as_they_are(origin, files, &own.root)),
+    request.environment.insert("PWD".to_owned(), folder.display().to_string());
+    let own = load::load(&request);
+    if let Some(problem) = own.problems.iter().find(|problem| problem.is_error() && !problem.of_swarm) {
+        return Err(problem
+            .message
+            .replace(&*here.folder.to_string_lossy(), &origin.folder.to_string_lossy()));
     }
+    let read = local::only_read(own.clone(), request.files, folder);
+    let (bound, left) = fetch_bound(connections, found, &read, &origin.folder).await;
+    let at_home = Origin { folder: folder.to_owned(), ..origin.clone() };
+    let mut imported = found.with_files_as_they_are(&at_home, files, bound, &own.root);
+    if !left.is_empty() {
+        let message = format!("only {} has {}, which the project reads", found.engine.node, some_of(left));
+        let help = format!(
+            "a rule such as `{}: freeze` under `backup.volumes` copies all in that folder",
+            folder.display()
+        );
+        imported.warnings.push(advice(message, help));
+    }
+    Ok(imported)
+}
+
+/// The files at these paths with their modes, by their names below `top`. The second value are the paths that stay on the node.
+async fn fetch_bound<'r>(
+    connections: Connections<'_>,
+    found: &Project<'_>,
+    roots: &'r [PathBuf],
+    top: &Path,
+) -> (BTreeMap<String, (u32, Vec<u8>)>, Vec<&'r Path>) {
+    let home = Home { project: found.name.to_owned(), compose_file: top.join(USUAL[0]) };
+    let mut all = BTreeMap::new();
+    let mut left = Vec::new();
+    for root in roots {
+        let fetch = async |session: &HostSession| small_files(session, &home, root).await;
+        let Ok(Some(files)) = compose::on_node(connections, &found.engine.node, fetch).await else {
+            left.push(root.as_path());
+            continue;
+        };
+        let files = files.into_iter().filter(|(path, _)| !path.ends_with(".gitignore"));
+        match files.map(|(path, file)| Some((below(top, &path)?, file))).collect::<Option<Vec<_>>>() {
+            Some(named) => all.extend(named),
+            None => left.push(root),
+        }
+    }
+    (all, left)
 }
 
 fn scratch() -> Result<TempDir, String> {
@@ -90,7 +148,11 @@ async fn copy(
     let origin = here.origin;
     let mut files = BTreeMap::new();
     let mut tried = BTreeSet::new();
-    let mut asked = BTreeSet::from_iter(origin.compose_files.iter().cloned().chain([".env".to_owned()]));
+    let variables = origin
+        .compose_files
+        .first()
+        .map(|first| Path::new(first).with_file_name(".env").display().to_string());
+    let mut asked = BTreeSet::from_iter(origin.compose_files.iter().cloned().chain(variables));
     // A file names others, so they are known only one after another.
     loop {
         for path in &asked - &tried {

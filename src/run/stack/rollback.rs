@@ -8,23 +8,26 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::stack::compose::commands;
-use crate::run::stack::compose::select::{Selection, refuse};
+use crate::run::stack::compose::select::Selection;
+use crate::run::stack::compose::{commands, rollback};
 use crate::run::stack::options::Services;
 use crate::run::stack::select;
 use crate::run::volume::standby;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, gate};
 
+const QUESTION: &str = "Roll back to this?";
+
 pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    refuse(
-        &inventory,
-        &arguments.stack,
-        "stack rollback",
-        "deploy its earlier files; a deployment that fails goes back by itself",
-    )?;
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRollback).await?;
+    if let Some(project) = &Selection::of(&inventory, &arguments.stack, &arguments.services) {
+        let version = rollback::previous_version(project, &project.read(flow.connections()).await?)?;
+        let deploy =
+            rollback::deploy(&flow, (&manager, &swarm), project, version, Some(QUESTION), arguments.timeout);
+        let went_well = Box::pin(deploy).await?;
+        return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
+    }
     let services = select::services(&swarm, &arguments.stack, &arguments.services)?.into_iter();
     let change = StackChange::replace(services.filter_map(|it| Some((it, it.previous()?.clone()))), &swarm);
     if change.planned.work.is_empty() {
@@ -37,7 +40,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     let connections = flow.connections();
     let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
     let roll_back = async |executor: &StackExecutor<'_>| executor.roll_back().await;
-    let went_well = match flow.agree_on_services("Roll back to this?", decision) {
+    let went_well = match flow.agree_on_services(QUESTION, decision) {
         Some(change) => {
             execute::with_images(connections, &manager, &change, arguments.timeout, roll_back).await
         }

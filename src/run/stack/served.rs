@@ -130,19 +130,25 @@ pub(crate) async fn note_hosts(connections: Connections<'_>) {
 /// The files of the checkout that a stack reads and git does not track, by their paths from the inventory's folder.
 /// None if `skep serve` does not deploy the stack from this checkout.
 pub(super) fn untracked(run: &Run<'_>, (project, stack): &(Project, Stack)) -> Option<BTreeSet<PathBuf>> {
-    let folder = folder(run.inventory).filter(|_| is_served(run, &stack.name) && is_checkout(run))?;
+    let folder = folder(run.inventory)?;
+    let is_untracked = untracked_test(run, &stack.name)?;
+    let files = project.files(stack).filter_map(|path| Some(clean(&std::path::absolute(path).ok()?)));
+    Some(files.filter(is_untracked).filter_map(|path| relative(&path, &folder)).collect())
+}
+
+/// A function that says this of one absolute path.
+pub(super) fn untracked_test(run: &Run<'_>, stack: &str) -> Option<impl Fn(&PathBuf) -> bool + use<>> {
+    let folder = folder(run.inventory).filter(|_| is_served(run, stack) && is_checkout(run))?;
     let way_up = String::from_utf8(git(run.inventory, &["rev-parse", "--show-cdup"])?).ok()?;
     let top = clean(&folder.join(way_up.trim()));
     let listed = git(run.inventory, &["ls-files", "-z", "--full-name", ":/"])?;
     let real_top = top.canonicalize().ok()?;
     let tracked: BTreeSet<_> =
         listed.split(|byte| *byte == 0).map(|name| real_top.join(OsStr::from_bytes(name))).collect();
-    let is_untracked = |path: &PathBuf| {
+    Some(move |path: &PathBuf| {
         path.starts_with(&top)
             && path.canonicalize().is_ok_and(|real| real.is_file() && !tracked.contains(&real))
-    };
-    let files = project.files(stack).filter_map(|path| Some(clean(&std::path::absolute(path).ok()?)));
-    Some(files.filter(is_untracked).filter_map(|path| relative(&path, &folder)).collect())
+    })
 }
 
 pub(super) fn relative(path: &Path, folder: &Path) -> Option<PathBuf> {

@@ -1,9 +1,13 @@
 //! `skep stack rollback --data`: gives services the image and the data that they had before `skep serve` updated them.
 
+use std::time::Duration;
+
 use skep_event::Command;
 use skep_plan::cluster::Finding;
-use skep_plan::plan::Plan;
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::{Action, PhaseName, Plan};
 use skep_stack::image_needs::{Need, Needs};
+use skep_stack::project::{earlier, images};
 use skep_volumes::Catalog;
 use skep_volumes::before_update::{Saved, go_back, with_images};
 use skep_volumes::restore::{self, Restore, Route};
@@ -20,10 +24,15 @@ use crate::run::image::ensure::ensure;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::options::Common;
+use crate::run::stack::compose::rollback;
+use crate::run::stack::compose::select::Selection;
 use crate::run::stack::options::Services;
 use crate::run::workflow::{DO_THIS, Workflow};
 
-pub(crate) async fn run(common: &Common, Services { stack, services, .. }: &Services) -> Result<u8, Failure> {
+pub(crate) async fn run(
+    common: &Common,
+    Services { stack, services, timeout }: &Services,
+) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::StackRollback, &[]).await?;
     flow.run.words = [stack].into_iter().chain(services).cloned().chain(["--data".to_owned()]).collect();
@@ -33,7 +42,15 @@ pub(crate) async fn run(common: &Common, Services { stack, services, .. }: &Serv
         format!("{stack}_{}", word.replace('/', "_").trim_start_matches(&format!("{stack}_")))
     };
     let names: Vec<_> = services.iter().map(full_name).collect();
-    let (plan, needs) = match saved(flow.connections(), &catalog, &names) {
+    if let Some(project) = Selection::of(&inventory, stack, services) {
+        if let Err(failure) = Box::pin(of_project(&mut flow, &catalog, &project, &names, *timeout)).await {
+            flow.run.print_failure(&failure);
+            flow.halt = Some(Halt::Failed);
+        }
+        return Ok(flow.end().await);
+    }
+    let image_of = |service: &str| catalog.image_of(service).map(str::to_owned);
+    let (plan, needs) = match saved(flow.connections(), &catalog, &names, image_of) {
         Ok(saved) => plan(flow.connections(), &catalog, &saved).await,
         Err(refusal) => (Plan::refused(vec![refusal]), Needs::new()),
     };
@@ -51,11 +68,52 @@ pub(crate) async fn run(common: &Common, Services { stack, services, .. }: &Serv
     Ok(flow.end().await)
 }
 
+/// The project stays down between the restore and the deployment, so neither image sees the other's data.
+async fn of_project(
+    flow: &mut Workflow<'_>,
+    catalog: &Catalog,
+    project: &Selection<'_>,
+    names: &[String],
+    limit: Duration,
+) -> Result<(), Failure> {
+    let selected = project.read(flow.connections()).await?;
+    let service = |name: &str| selected.deployed.services().find(|service| service.name() == name);
+    let image_of = |name: &str| service(name).map(|service| service.image().to_owned());
+    let saved = match saved(flow.connections(), catalog, names, image_of) {
+        Ok(saved) => saved,
+        Err(refusal) => {
+            flow.show(&Plan::refused(vec![refusal]));
+            return Ok(());
+        }
+    };
+    let mut version = earlier::again(&selected.deployed);
+    let mut plan = restore_plan(flow.connections(), catalog, &saved).await;
+    for (service, saved) in saved.iter().filter_map(|(name, saved)| Some((service(name)?, saved))) {
+        if service.image() != saved.image {
+            images::go_back(&mut version, service.key, saved.image, selected.on_node.previous.as_ref());
+            flow.run.note(&format!("{} gets the image {} after the restore", service.name(), saved.image));
+        }
+    }
+    let is_its_start = |action: &Action| matches!(action, Action::Backup(BackupAction::StartProject { project: own, .. }) if own == project.name);
+    let steps =
+        plan.steps().map(|(_, step)| step.clone()).filter(|step| !is_its_start(&step.action)).collect();
+    plan.phases = Plan::of(PhaseName::Backup, steps).phases;
+    let manager = manager::of(&flow.run, &flow.fleet).ok_or_else(|| Failure::failed("no manager answers"))?;
+    if execute::if_agreed(flow, DO_THIS, |_| plan).await {
+        let swarm = manager.snapshot().await?;
+        if !rollback::deploy(flow, (&manager, &swarm), project, version, None, limit).await? {
+            flow.halt = Some(Halt::Failed);
+        }
+    }
+    Ok(())
+}
+
 /// The backups of those services that are not back yet.
 fn saved<'c>(
     connections: Connections<'_>,
     catalog: &'c Catalog,
     services: &'c [String],
+    image_of: impl Fn(&str) -> Option<String>,
 ) -> Result<Vec<(&'c str, Saved<'c>)>, Finding> {
     let mut all = Vec::new();
     for service in services {
@@ -65,25 +123,16 @@ fn saved<'c>(
                 "only `skep serve` makes those; `skep volume ls VOLUME` lists all backups with their images";
             return Err(Finding::new(&[], format!("{service} has no backup from before an update"), help));
         };
-        let has_image = catalog.image_of(service) == Some(first.image);
+        let image = image_of(service).ok_or_else(|| {
+            Finding::new(&[], format!("there is no service {service}"), "deploy it with `skep up` first")
+        })?;
+        let has_image = image == first.image;
         if has_image && saved.iter().all(|saved| catalog.is_replaced_since(saved)) {
             connections.run.note(&format!(
                 "{service} has its earlier image, and its data were restored or moved since that update"
             ));
-        } else if has_image || catalog.swarm.service(service).is_some() {
-            all.extend(saved.into_iter().map(|saved| (service.as_str(), saved)));
         } else {
-            let help = format!(
-                "write `image: {}` in its file, and deploy that with `skep up`; then run this command again",
-                first.image
-            );
-            return Err(Finding::new(
-                &[],
-                format!(
-                    "{service} is not a service of the swarm, so only its file can give it another image"
-                ),
-                help,
-            ));
+            all.extend(saved.into_iter().map(|saved| (service.as_str(), saved)));
         }
     }
     // Of two backups of one volume, the earlier one is from before both updates.
@@ -91,7 +140,7 @@ fn saved<'c>(
     Ok(all)
 }
 
-async fn plan(connections: Connections<'_>, catalog: &Catalog, saved: &[(&str, Saved<'_>)]) -> (Plan, Needs) {
+async fn restore_plan(connections: Connections<'_>, catalog: &Catalog, saved: &[(&str, Saved<'_>)]) -> Plan {
     let mut backups = Backups::new(connections, catalog, 0);
     let mut wanted = Restore::default();
     let mut chosen = Vec::new();
@@ -101,6 +150,10 @@ async fn plan(connections: Connections<'_>, catalog: &Catalog, saved: &[(&str, S
             chosen.push(backup(&mut backups, catalog, saved).await);
         }
     }
+    restore::plan(catalog, &wanted, chosen)
+}
+
+async fn plan(connections: Connections<'_>, catalog: &Catalog, saved: &[(&str, Saved<'_>)]) -> (Plan, Needs) {
     let mut needs = Needs::new();
     let mut changed = saved.to_vec();
     changed.retain(|(service, saved)| catalog.image_of(service) != Some(saved.image));
@@ -111,7 +164,7 @@ async fn plan(connections: Connections<'_>, catalog: &Catalog, saved: &[(&str, S
         go_back(&mut spec, saved.image);
         Need::of(&spec, &catalog.swarm).on_any_node(&catalog.swarm).add_to(&mut needs, &spec);
     }
-    (with_images(&restore::plan(catalog, &wanted, chosen), &changed), needs)
+    (with_images(&restore_plan(connections, catalog, saved).await, &changed), needs)
 }
 
 async fn backup(

@@ -12,6 +12,7 @@ use skep_plan::plan::serve::GIVEN_FILES;
 use skep_stack::convert::{Service, Stack};
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
+use skep_stack::project::local;
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, read_and_warn};
@@ -94,7 +95,7 @@ async fn read_stack(
     let request = project::request(Some(inventory), Some(name), &Sources::default())?;
     loop {
         let (project, stack) = project::converted(&request, Some(inventory));
-        if !checkout.take(project.files(&stack)).await? {
+        if !checkout.take(project.files(&stack).chain(local::paths(&project, inventory))).await? {
             return Ok((project, stack));
         }
     }
@@ -161,7 +162,7 @@ async fn inventory_path(
 
 /// The logins in the inventory are the user's. Their passwords and proxies may be commands, and a local
 /// connection would need sudo.
-fn use_own_logins(inventory: &mut Inventory) {
+pub(in crate::serve) fn use_own_logins(inventory: &mut Inventory) {
     for node in &mut inventory.nodes {
         node.first_login = None;
         node.login = Login {

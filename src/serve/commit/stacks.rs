@@ -207,7 +207,7 @@ impl Deployment<'_> {
 }
 
 /// Collects why services fail in a run.
-fn note_failures(run: &mut Run<'_>) -> Arc<Mutex<Vec<String>>> {
+pub(in crate::serve) fn note_failures(run: &mut Run<'_>) -> Arc<Mutex<Vec<String>>> {
     let (causes, shown) = (Arc::new(Mutex::new(Vec::new())), Arc::clone(&run.sink));
     let noted = Arc::clone(&causes);
     run.sink = Arc::new(move |event| {

@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 use super::commands::run;
 use super::files::{Node, STORE};
 use super::home::Home;
-use super::life::Feature;
 use super::machines::{SERVER, TAGS};
 use super::shapes;
 use crate::checker::view::{Container, View};
@@ -51,7 +50,7 @@ impl Home<'_> {
 }
 
 pub(super) fn step(home: &mut Home, random: &mut Random) -> Option<()> {
-    let can_move = home.features.contains(&Feature::Backup) && home.machines.faults.is_empty();
+    let can_move = home.machines.faults.is_empty();
     match random.below(4) {
         0 => run(home, &format!("stack restart {NAME}")),
         1 if can_move => move_to_another_node(home, random),
@@ -63,18 +62,9 @@ pub(super) fn step(home: &mut Home, random: &mut Random) -> Option<()> {
     }
 }
 
-/// The first `up` must refuse, because the data are not there yet.
 fn move_to_another_node(home: &mut Home, random: &mut Random) -> Option<()> {
     let old = home.node_of_project()?.name;
     let new = random.pick(home.nodes().into_iter().filter(|node| node.name != old))?.name;
-    let place_on = |home: &mut Home, node: &str| {
-        home.edit(&format!("compose_on: {node}"), |all| all["stacks"][NAME]["compose_on"] = node.into());
-    };
-    place_on(home, &new);
-    home.skep("up");
-    home.skep(&format!("stack rm {NAME}"));
-    if home.skep(&format!("volume move {VOLUME} {new}")).code != 0 {
-        place_on(home, &old);
-    }
+    home.edit(&format!("compose_on: {new}"), |all| all["stacks"][NAME]["compose_on"] = new.as_str().into());
     run(home, "up")
 }

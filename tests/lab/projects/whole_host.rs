@@ -14,7 +14,7 @@ const SPARE: &str = "n3";
 
 const PUSH: &str =
     "git add -f inventory/cluster.yml inventory/stacks && git commit -qm more && git push -qu origin main";
-const STARTS: &str = "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q) | sort";
+pub(super) const STARTS: &str = "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q) | sort";
 const LAST_ROW: &str = "tail -n 1 /srv/shop/notes/rows";
 
 struct Home<'a> {
@@ -55,18 +55,7 @@ impl Home<'_> {
         );
         self.all_answer(HOST, "blog");
 
-        bench.on(
-            NODE,
-            "apt-get update -q && apt-get install -qy --no-install-recommends git; install -d -o pi /backup",
-        );
-        let addresses = [NODE, HOST, SPARE].map(|node| bench.address(node)).join(" ");
-        let key = self.laptop.run(&format!(
-            "ssh-keygen -qt ed25519 -N '' -f .ssh/id_ed25519; ssh-keyscan {addresses} >.ssh/known_hosts 2>/dev/null
-             tee -a .ssh/authorized_keys <.ssh/id_ed25519.pub"
-        ));
-        for node in [HOST, SPARE] {
-            bench.on(node, &format!("echo '{}' >>/root/.ssh/authorized_keys", key.trim()));
-        }
+        give_git_and_key(bench, &self.laptop);
     }
 
     fn import(&self) {
@@ -201,5 +190,21 @@ impl Home<'_> {
             confirmed.lines().all(|row| stored.contains(&row)) && stored.contains(&last.to_string().as_str())
         );
         assert_eq!(self.bench.on(node, "sort /srv/shop/notes/rows | uniq -d"), "");
+    }
+}
+
+/// The laptop can log in to all nodes, and to itself.
+pub(super) fn give_git_and_key(bench: &Bench, laptop: &Laptop<'_>) {
+    bench.on(
+        NODE,
+        "apt-get update -q && apt-get install -qy --no-install-recommends git; install -d -o pi /backup",
+    );
+    let addresses = [NODE, HOST, SPARE].map(|node| bench.address(node)).join(" ");
+    let key = laptop.run(&format!(
+            "ssh-keygen -qt ed25519 -N '' -f .ssh/id_ed25519; ssh-keyscan {addresses} >.ssh/known_hosts 2>/dev/null
+             tee -a .ssh/authorized_keys <.ssh/id_ed25519.pub"
+        ));
+    for node in [HOST, SPARE] {
+        bench.on(node, &format!("echo '{}' >>/root/.ssh/authorized_keys", key.trim()));
     }
 }

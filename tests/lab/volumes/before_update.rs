@@ -40,10 +40,6 @@ pub(super) fn of_a_project() {
     });
     skep(bench, "serve now").exits(0);
     assert_eq!(bench.on("n2", page), "by-2\n");
-    let advice = skep(bench, WAY_BACK).exits(6).stdout;
-    let image = advice.split('`').find_map(|code| code.strip_prefix("image: ")).expect(&advice);
-    fs::write(bench.file("web.yml"), STACK.replace("IMAGE", image).replace("LABELS", "")).unwrap();
-    skep(bench, "up").exits(0);
     skep(bench, WAY_BACK).exits(0);
     assert_eq!(bench.on("n2", page), "first\n");
 }

@@ -20,6 +20,9 @@ pub(super) type Own = BTreeMap<String, Placed>;
 pub(super) struct Record {
     version: u32,
     pub(super) places: BTreeMap<PathBuf, Own>,
+    /// The sum of the user's last version of a file, if `places` has none or another one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) written: BTreeMap<PathBuf, String>,
 }
 
 /// A file or folder that skep has placed.
@@ -68,9 +71,13 @@ impl Record {
 
     /// Replaces what skep has created below one path, and writes the record.
     pub(super) fn save(&mut self, path: &Path, own: &Own, host: &Host) -> Result<(), Fault> {
-        self.version = VERSION;
         self.places.insert(path.to_owned(), own.clone());
         self.places.retain(|_, names| !names.is_empty());
+        self.write(host)
+    }
+
+    pub(super) fn write(&mut self, host: &Host) -> Result<(), Fault> {
+        self.version = VERSION;
         let text = serde_json::to_vec(self).map_err(|error| Fault::new(PATH, error))?;
         host.write_private(PATH.as_ref(), &text)
     }

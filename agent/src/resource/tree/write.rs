@@ -35,6 +35,13 @@ pub(super) fn apply(
     writer.claim_new()?;
     record.save(&change.path, &writer.own, host)?;
     let before = writer.write_all(progress);
+    for (name, entry) in change.put.iter().filter(|_| before.is_ok()) {
+        if writer.own.contains_key(name) {
+            record.written.remove(&below(&change.path, name));
+        } else {
+            record.written.insert(below(&change.path, name), entry.sha256.clone());
+        }
+    }
     record.save(&change.path, &writer.own, host)?;
     if writer.source != change.source {
         let _ = fs::remove_dir_all(host.path(&writer.source));

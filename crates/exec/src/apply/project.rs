@@ -1,27 +1,32 @@
 //! Calls Docker Compose on the node of a project.
 
 mod change;
+mod files;
 mod logs;
 mod read;
 mod steps;
+mod watch;
 
 use std::time::Duration;
 
 use skep_agent::facts::projects::{FOLDER, NOTE};
 use skep_agent::host::Fault;
+use skep_agent::project::store::{CURRENT, HEIRS};
+use skep_agent::project::{Home, Request};
 use skep_base::words::shell_word;
+use skep_docker::Container;
 use skep_engine::{Api, Error, SOCKET};
-use skep_stack::compose::{Document, Note};
+use skep_gate::project::Heirs;
+use skep_stack::compose::Document;
+use skep_stack::project::Remembers;
+use skep_stack::project::folder_file::{FolderFile, with_anonymous};
 
 pub use self::change::ProjectExecutor;
 pub use self::logs::ContainerLine;
 use super::script::filled;
+use super::stack::START_LIMIT;
+use super::stack::logs::masked_line;
 use crate::fleet::HostSession;
-
-/// The file of the last deployment that has worked.
-const CURRENT: &str = "compose.json";
-/// The file of a deployment that is under way.
-const NEXT: &str = "next.json";
 
 /// The most that a script may print, in bytes.
 const MOST: u64 = 16 << 20;
@@ -45,29 +50,65 @@ impl<'a> Compose<'a> {
     }
 
     /// Stops these services, or all.
-    pub(super) async fn stop(&self, keys: &[String]) -> Result<(), Fault> {
+    pub(crate) async fn stop(&self, keys: &[String]) -> Result<(), Fault> {
         self.run(&format!("rm -f \"$folder/due\"; compose {CURRENT} stop -- {}", words(keys))).await.map(drop)
     }
 
-    /// Removes its containers, its own networks and its files.
-    async fn remove(&self) -> Result<(), Fault> {
-        self.run("remove_project").await.map(drop)
+    /// The keys of the services that run.
+    pub(crate) async fn running(&self) -> Result<Vec<String>, Fault> {
+        let containers = self.containers().await?;
+        let places = containers.iter().filter(|one| one.is_alive()).filter_map(Container::place_in_compose);
+        Ok(places.map(|(_, key)| key.to_owned()).collect())
     }
 
-    /// Makes new containers for these services. They keep the anonymous volumes of the old ones.
-    async fn make(&self, file: &str, keys: &[String]) -> Result<(), Fault> {
-        self.for_services(
-            &format!("compose {file} up --no-start --no-deps --no-build --force-recreate"),
-            keys,
-        )
-        .await
+    /// Starts those again.
+    pub(crate) async fn resume(&self, keys: &[String]) -> Result<(), Fault> {
+        self.start(CURRENT, keys, START_LIMIT).await
+    }
+
+    async fn containers(&self) -> Result<Vec<Container>, Fault> {
+        let mut all = self.api.all_containers().await.map_err(|error| self.fault(error))?;
+        all.retain(|one| one.place_in_compose().is_some_and(|(project, _)| project == self.name));
+        Ok(all)
+    }
+
+    /// Removes its containers, its own networks and skep's files.
+    async fn remove(&self) -> Result<(), Fault> {
+        let version = self.run("remove_project").await?;
+        self.ask(&Request::Remove(self.name.to_owned(), Document::read(&version).and_then(|it| it.home())))
+            .await
+    }
+
+    /// Writes the compose file of the folder for a version in which these services get new containers, and moves the tags.
+    async fn publish(&self, home: &Home, document: &Document, made: &[String]) -> Result<(), Fault> {
+        let FolderFile { text, tags } = FolderFile::of(document, &self.containers().await?, made);
+        for (tag, image) in tags {
+            self.run(&format!("docker tag -- {}", words(&[image, tag]))).await?;
+        }
+        self.ask(&Request::Publish(home.clone(), text)).await
+    }
+
+    async fn build(&self, home: &Home, keys: &[String]) -> Result<(), Fault> {
+        self.for_services(&format!("lines=8; compose {} build", compose_file(home)), keys).await
+    }
+
+    /// Makes new containers for these services, from the published form of the version in `file`. They keep the anonymous
+    /// volumes of the old ones.
+    async fn make(&self, home: &Home, file: &str, keys: &[String], heirs: &Heirs) -> Result<(), Fault> {
+        let compose = format!("networks={file}.networks; compose {}", compose_file(home));
+        let up = "up --no-start --no-deps --no-build --pull missing --force-recreate";
+        if !heirs.is_empty() {
+            self.save([(HEIRS, with_anonymous(heirs))]).await?;
+            self.for_services(&format!("{compose} --file {HEIRS} {up}"), keys).await?;
+        }
+        self.for_services(&format!("{compose} {up}"), keys).await
     }
 
     /// Compose waits for the conditions of `depends_on`, up to `limit`.
     async fn start(&self, file: &str, keys: &[String], limit: Duration) -> Result<(), Fault> {
-        let seconds = limit.as_secs();
+        let seconds = limit.as_secs().max(1);
         self.for_services(
-            &format!("limit={seconds}; compose {file} up --detach --no-deps --no-build --no-recreate"),
+            &format!("limit={seconds}; networks={file}.networks; compose {file} up --detach --no-deps --no-build --pull missing --no-recreate"),
             keys,
         )
         .await
@@ -85,27 +126,8 @@ impl<'a> Compose<'a> {
         Ok(())
     }
 
-    /// Sends a version of the project as [`NEXT`], and lets Compose check it.
-    async fn send(&self, document: &Document) -> Result<(), Fault> {
-        self.run("make_folders").await?;
-        for (path, content) in document.files() {
-            let name = path.rsplit('/').next().unwrap_or_default();
-            self.session.send_file(&self.path(&format!("new/{name}")), content).await?;
-        }
-        self.session.send_file(&self.path(NEXT), document.text().as_bytes()).await?;
-        let networks =
-            String::from_iter(document.external("networks").iter().map(|name| format!("{name}\n")));
-        let networks = shell_word(&networks);
-        self.run(&format!(
-            "take_files; printf %s {networks} | replace {NEXT}.networks; compose {NEXT} config --quiet"
-        ))
-        .await
-        .map(drop)
-    }
-
-    /// Makes the version that was sent last the current one.
-    async fn keep(&self, document: &Document) -> Result<(), Fault> {
-        self.run(&format!("keep_next {}", shell_word(&Note::of(document).text()))).await.map(drop)
+    async fn ask(&self, request: &Request) -> Result<(), Fault> {
+        crate::project::ask(self.session, request).await
     }
 
     /// Runs commands after `functions.sh`. They are an argument of the shell, so they must have no secret.
@@ -129,4 +151,12 @@ impl<'a> Compose<'a> {
 
 fn words(all: &[String]) -> String {
     Vec::from_iter(all.iter().map(|word| shell_word(word))).join(" ")
+}
+
+fn compose_file(home: &Home) -> String {
+    shell_word(&home.compose_file.to_string_lossy())
+}
+
+pub(crate) fn masked(line: &str, secrets: &[String]) -> String {
+    masked_line(line, &Vec::from_iter(secrets.iter().map(String::as_str)))
 }

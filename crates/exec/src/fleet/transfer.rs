@@ -1,5 +1,7 @@
 //! Runs scripts on a host whose output is data, and sends files to it. Neither needs the running agent.
 
+use std::sync::Arc;
+
 use skep_agent::host::{Fault, hex};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -7,6 +9,7 @@ use super::failure::Bootstrap;
 use super::remote::{Channel, Exit, Output, Status};
 use super::script::Program;
 use super::session::HostSession;
+use crate::project::AgentStarter;
 
 impl HostSession {
     /// Runs a shell script with the agent's rights, and returns its output. The script gets no input.
@@ -24,9 +27,7 @@ impl HostSession {
     /// # Errors
     /// Fails if the connection is lost, or if the agent fails.
     pub async fn output_of_agent(&self, arguments: &str, text: &str) -> Result<String, Fault> {
-        let started = self.shared.link().launcher.start(Program::Agent(arguments), &mut |_, _| ()).await;
-        let Channel { mut input, output, exit } = started.map_err(|error| Fault::new(self.node(), error))?;
-        let _ = input.write_all(text.as_bytes()).await;
+        let Channel { mut input, output, exit } = self.start_agent(arguments, text).await?;
         let _ = input.shutdown().await;
         drop(input);
         let mut printed = String::new();
@@ -38,6 +39,50 @@ impl HostSession {
     pub async fn ask_agent(&self, question: &str, input: &str) -> Option<String> {
         let printed = self.output_of_agent(question, input).await.ok()?;
         Some(printed.trim().to_owned()).filter(|answer| !answer.is_empty())
+    }
+
+    /// Runs an agent here and one on another host. Each gets its text, and the other one then the output of this one.
+    /// Returns how this one has ended, and what the other one prints.
+    pub(crate) async fn pipe_agents(
+        &self,
+        other: &Self,
+        arguments: &str,
+        [own_text, other_text]: [&str; 2],
+    ) -> Result<(Result<(), Fault>, String), Fault> {
+        let mut source = self.start_agent(arguments, own_text).await?;
+        let mut sink = other.start_agent(arguments, other_text).await?;
+        let mut output = tokio::io::BufReader::with_capacity(256 << 10, source.output);
+        let copied = tokio::io::copy_buf(&mut output, &mut sink.input).await;
+        let _ = tokio::join!(source.input.shutdown(), sink.input.shutdown());
+        drop((source.input, sink.input));
+        let mut printed = String::new();
+        let _ = sink.output.take(1 << 20).read_to_string(&mut printed).await;
+        other.success(other.end(sink.exit).await?)?;
+        let sent = match copied {
+            Ok(_) => self.success(self.end(source.exit).await?),
+            Err(error) => Err(Fault::new(self.node(), error)),
+        };
+        Ok((sent, printed))
+    }
+
+    async fn start_agent(&self, arguments: &str, text: &str) -> Result<Channel, Fault> {
+        let started = self.shared.link().launcher.start(Program::Agent(arguments), &mut |_, _| ()).await;
+        let mut channel = started.map_err(|error| Fault::new(self.node(), error))?;
+        let _ = channel.input.write_all(text.as_bytes()).await;
+        let _ = channel.input.flush().await;
+        Ok(channel)
+    }
+
+    pub(crate) fn agent_starter(&self) -> AgentStarter {
+        let shared = Arc::clone(&self.shared);
+        Arc::new(move |words| {
+            let link = shared.link();
+            Box::pin(async move {
+                let started = link.launcher.start(Program::Agent(&words), &mut |_, _| ()).await;
+                let channel = started.map_err(|error| std::io::Error::other(error.to_string()))?;
+                Ok(Box::new(tokio::io::join(channel.output, channel.input)) as _)
+            })
+        })
     }
 
     /// Like [`Self::output_of`], for output that may not fit into memory.

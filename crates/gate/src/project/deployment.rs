@@ -1,16 +1,20 @@
-//! Compares the files of a project with its containers.
+//! Plans the deployment of a project.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use skep_agent::project::compose_file::ComposeFile;
+use skep_agent::resource::file::sha256;
 use skep_docker::{Container, SwarmSnapshot};
 use skep_inventory::model::NodeName;
-use skep_stack::compare::Change;
-use skep_stack::compose::{self, Document, Note, ProjectService};
+use skep_stack::compose::{self, Document, Note, ProjectHealth, ProjectService, VERSION_LABEL};
 use skep_stack::health::Condition;
-use skep_stack::plan::{ServiceAction, advice};
-use skep_stack::replaces::Replaced;
+use skep_stack::plan::{ServiceAction, StackPlan, advice};
+use skep_stack::project::folder_file::FolderFile;
+use skep_stack::project::local::LocalFiles;
+use skep_stack::project::sync::{FilePlan, Ruling, Sides, Winners};
+use skep_stack::project::{REVISION, Remembers, images, parts};
 
-use super::{NewerImages, OnNode, ProjectChange, Work, next_follower};
+use super::{DataMove, NewerImages, OnNode, ProjectChange, Rollout, Work, heirs};
 
 /// A single container gets this after its name when a service takes its place.
 pub const SET_ASIDE: &str = ".before-skep";
@@ -40,43 +44,20 @@ pub struct Deployment<'a> {
     pub orphans: Orphans,
     /// Whether a tag gets another image.
     pub newer: NewerImages,
-}
-
-/// The work of a deployment. Services stand here by their keys.
-#[derive(Debug, Clone)]
-pub struct Rollout {
-    /// The new files.
-    pub wanted: Document,
-    /// The files to go back to.
-    pub last: Option<Document>,
-    /// Whether skep has not looked after the project on this node so far.
-    pub adopts: bool,
-    /// The services that get new containers.
-    pub made: Vec<String>,
-    /// Those, and the ones that an interrupted run has changed. If one of them fails, all go back.
-    pub changed: Vec<String>,
-    /// The services that get new containers, or are stopped.
-    pub started: Vec<String>,
-    /// The services that have changed, or are not well.
-    pub awaited: Vec<String>,
-    /// The services whose containers go.
-    pub removed: Vec<String>,
-    /// The IDs of the single containers that are set aside, by service.
-    pub replaced: BTreeMap<String, String>,
-}
-
-impl Rollout {
-    /// The single containers that are set aside, with their IDs.
-    pub fn single_containers(&self) -> impl Iterator<Item = (Replaced<'_>, &str)> {
-        self.replaced
-            .iter()
-            .filter_map(|(key, id)| Some((self.wanted.service(key)?.replaces()?, id.as_str())))
-    }
+    /// The files beside the compose file.
+    pub local: &'a LocalFiles,
+    /// The user's choices for files that the node has changed.
+    pub winners: &'a Winners,
+    /// What comes from the node that it leaves.
+    pub data: Option<DataMove>,
 }
 
 impl<'a> Deployment<'a> {
     /// Makes the plan.
     pub fn plan(mut self) -> ProjectChange {
+        let Self { on_node, local, winners, .. } = self;
+        let files = Sides { wanted: &self.wanted, local, node: &on_node.folder, winners }.compare();
+        files.revise(&mut self.wanted, on_node.last.as_ref());
         self.wanted.label_versions();
         let outdated = self.outdated();
         let mut change = ProjectChange::new(self.wanted.name(), self.node, Work::Remove);
@@ -99,111 +80,112 @@ impl<'a> Deployment<'a> {
         let removed = self.add_orphans(&mut change, &mut adopted);
         self.wanted.adopt(&adopted);
 
-        let mut unwell = Note::of(&self.wanted).judge(self.node, &self.on_node.states);
+        let finished = on_node.last.iter().flat_map(|last| &last.memory().finished);
+        self.wanted.memory_mut().finished =
+            finished.filter(|key| !outdated.contains_key(*key)).cloned().collect();
+
+        let mut unwell = Note::of(&self.wanted).judge(self.node, &on_node.states);
         unwell.retain(|one| !one.health.is_well() && !outdated.contains_key(&one.key));
         change.shown.unsettled = unwell.iter().map(|one| one.health.clone()).collect();
-        if let Some(project) = &mut change.shown.project {
-            project.changes_files = !self.is_recorded();
-            let storage =
-                outdated.keys().filter_map(|key| self.wanted.service(key)).flat_map(ProjectService::storage);
-            project.new_storage = &BTreeSet::from_iter(storage.map(|one| one.name)) - &self.on_node.storage;
-            project.leaves.clone_from(&self.also_on);
-        }
-        let is_changed =
-            |service: &ProjectService<'_>| outdated.contains_key(service.key) || self.is_unproven(*service);
-        let changed =
-            Vec::from_iter(self.wanted.services().filter(is_changed).map(|service| service.key.to_owned()));
-        let made = Vec::from_iter(outdated.into_keys());
-        let stopped = unwell.iter().filter(|one| one.health.condition == Condition::Stopped);
-        let started = made.iter().chain(stopped.map(|one| &one.key)).cloned().collect();
-        let awaited = Vec::from_iter(BTreeSet::from_iter(
-            changed.iter().chain(unwell.iter().map(|one| &one.key)).cloned(),
-        ));
-        let last = self.on_node.last.clone();
-        let adopts = self.on_node.note.is_none();
         let rollout =
-            Rollout { wanted: self.wanted, last, adopts, made, changed, started, awaited, removed, replaced };
+            Rollout { replaced, ..self.rollout(outdated.into_keys().collect(), removed, files, &unwell) };
+        self.show(&rollout, &mut change.shown);
         ProjectChange { work: Work::Deploy(rollout.into()), ..change }
     }
 
-    /// The services that need new containers, with the reasons.
-    fn outdated(&self) -> BTreeMap<String, Vec<Change>> {
-        let own = self
-            .wanted
-            .services()
-            .filter_map(|service| Some((service.key.to_owned(), self.reasons(service)?)));
-        let mut outdated = BTreeMap::from_iter(own);
-        // A container that starts again has another network than before.
-        let mut restarted = Vec::from_iter(outdated.keys().cloned());
-        restarted.extend(
-            self.wanted
-                .services()
-                .filter(|service| self.has_left_guests(*service))
-                .map(|it| it.key.to_owned()),
-        );
-        while let Some(follower) = next_follower(&self.wanted, &restarted) {
-            restarted.push(follower.key.to_owned());
-            outdated.insert(follower.key.to_owned(), reason("it depends on a container that starts again"));
-        }
-        outdated
-    }
-
-    /// Whether its containers are from a deployment that has not come to its end.
-    fn is_unproven(&self, service: ProjectService<'_>) -> bool {
-        let Some(last) = &self.on_node.last else { return false };
-        let is_proven = |one: &Container| last.service(service.key).is_some_and(|last| last.describes(one));
-        !self.on_node.of_service(service).into_iter().all(is_proven)
-    }
-
-    fn has_left_guests(&self, service: ProjectService<'_>) -> bool {
-        let has_guest = |own: &Container| {
-            self.on_node.containers.iter().any(|one| one.is_alive() && one.has_network_of(own))
+    fn rollout(
+        &self,
+        made: Vec<String>,
+        removed: Vec<String>,
+        files: FilePlan,
+        unwell: &[ProjectHealth],
+    ) -> Rollout {
+        let Self { on_node, wanted, .. } = self;
+        let keys = |is_meant: &dyn Fn(ProjectService<'_>) -> bool| {
+            Vec::from_iter(wanted.services().filter(|service| is_meant(*service)).map(|it| it.key.to_owned()))
         };
-        self.on_node.of_service(service).into_iter().any(|own| !own.is_alive() && has_guest(own))
+        let is_made = |service: ProjectService<'_>| made.iter().any(|key| key == service.key);
+        let is_changed = |service: ProjectService<'_>| is_made(service) || self.is_unproven(service);
+        let condition = |key: &str| unwell.iter().find(|one| one.key == key).map(|one| one.health.condition);
+        let new =
+            Vec::from_iter(wanted.services().filter(|it| is_made(*it) && on_node.of_service(*it).is_empty()));
+        let exists = |name: &String| on_node.storage.contains(name);
+        let heirs = on_node.earlier().map(|earlier| heirs::of(&new, wanted, earlier, &removed, exists));
+        let mut wanted = wanted.clone();
+        wanted.memory_mut().anonymous = heirs.clone().unwrap_or_default();
+        Rollout {
+            wanted,
+            last: on_node.last.clone().filter(|_| self.data.is_none()),
+            previous: on_node.previous.clone(),
+            changed: keys(&is_changed),
+            started: keys(&|service| is_made(service) || condition(service.key) == Some(Condition::Stopped)),
+            awaited: keys(&|service| is_changed(service) || condition(service.key).is_some()),
+            built: keys(&|service| is_made(service) && self.needs_build(service, &files)),
+            publishes: self.publishes(made.is_empty() && removed.is_empty()),
+            heirs: heirs.unwrap_or_default(),
+            sources: self.local.paths.clone(),
+            data: self.data.clone(),
+            replaced: BTreeMap::new(),
+            made,
+            removed,
+            files,
+        }
     }
 
-    /// None if the containers of a service can stay.
-    fn reasons(&self, service: ProjectService<'_>) -> Option<Vec<Change>> {
-        let containers = self.on_node.of_service(service);
-        if self.on_node.replaced_by(service).is_some() {
-            return Some(reason("Compose cannot take over a container that it has not made"));
+    fn show(&self, rollout: &Rollout, shown: &mut StackPlan) {
+        let made = || rollout.made.iter().filter_map(|key| self.wanted.service(key));
+        for service in made() {
+            let Some(line) = shown.services.iter_mut().find(|line| line.name == service.name()) else {
+                continue;
+            };
+            line.changes.retain(|change| change.key != REVISION);
+            if !rollout.built.iter().any(|key| key == service.key)
+                && line.changes.iter().all(|it| it.key != "image")
+            {
+                line.changes.extend(self.other_image(service));
+            }
+            line.changes.extend(rollout.lines(service));
         }
-        if containers.is_empty() {
-            return (service.replicas() > 0).then(Vec::new);
+        if let Some(project) = &mut shown.project {
+            project.changes_files = !self.is_recorded(rollout);
+            let storage = made().flat_map(ProjectService::storage).map(|one| one.name);
+            project.new_storage = storage
+                .filter(|name| !self.on_node.storage.contains(name) && !rollout.places(name))
+                .collect();
+            project.leaves.clone_from(&self.also_on);
         }
-        let last = self.on_node.last.as_ref().and_then(|last| last.service(service.key));
-        let changes = last.map(|last| service.changes(last)).unwrap_or_default();
-        let is_current = |one: &&Container| {
-            service.describes(one) || (changes.is_empty() && last.is_some_and(|last| last.describes(one)))
-        };
-        if !containers.iter().all(is_current) {
-            return Some(if changes.is_empty() {
-                reason("it was started from other files, or by another Compose")
-            } else {
-                changes
-            });
-        }
-        if containers.len() != service.replicas() {
-            return Some(reason("it has another number of containers"));
-        }
-        if containers.iter().any(|one| self.has_lost_its_network(one)) {
-            return Some(reason("the container whose network it uses has restarted"));
-        }
-        let stored = self.on_node.images.iter().find(|image| image.is(service.image()))?;
-        let has_older_image = containers.iter().any(|one| one.image_id() != stored.id);
-        (has_older_image && self.newer == NewerImages::Take)
-            .then(|| reason("the node has a newer image with this name"))
     }
 
-    fn has_lost_its_network(&self, container: &Container) -> bool {
-        let is_cut_off =
-            self.on_node.states.iter().any(|state| state.id == container.id() && state.is_cut_off);
-        let has_owner = self.on_node.containers.iter().any(|other| container.has_network_of(other));
-        (is_cut_off && container.is_alive()) || (container.network_owner().is_some() && !has_owner)
+    fn needs_build(&self, service: ProjectService<'_>, files: &FilePlan) -> bool {
+        if !images::has_build(service) || images::remembered(service, &self.on_node.images).is_some() {
+            return false;
+        }
+        let before = self.on_node.last.as_ref().and_then(|last| last.service(service.key));
+        let has_context = parts::contexts(service).iter().all(|path| files.record.files.contains_key(path));
+        self.on_node.images.iter().all(|image| !image.is(service.image()))
+            || !files.news_in(&parts::contexts(service)).is_empty()
+            || before.map_or(has_context, |before| images::has_other_build(service, before))
+    }
+
+    /// The user's own compose files stay as long as all containers were made from them.
+    fn publishes(&self, keeps_containers: bool) -> bool {
+        let mut containers = self.on_node.of_project(self.wanted.name()).into_values().flatten();
+        match &self.on_node.folder.compose_file {
+            ComposeFile::Absent | ComposeFile::Written(_) => true,
+            ComposeFile::Users(_) => {
+                !keeps_containers || containers.any(|one| one.labels().get(VERSION_LABEL).is_some())
+            }
+            ComposeFile::Edited(_) => self.discards_edit(),
+        }
+    }
+
+    pub(super) fn discards_edit(&self) -> bool {
+        let ComposeFile::Edited(path) = &self.on_node.folder.compose_file else { return false };
+        self.winners.ruling(path, false) == Ruling::Overwrite
     }
 
     /// Whether the node has these files, and the swarm knows that.
-    fn is_recorded(&self) -> bool {
+    fn is_recorded(&self, rollout: &Rollout) -> bool {
         let note = Note::of(&self.wanted);
         let is_labelled = match compose::members(&note.name, self.swarm)[..] {
             [only] => {
@@ -212,8 +194,15 @@ impl<'a> Deployment<'a> {
             }
             _ => false,
         };
-        let has_files = self.on_node.last.as_ref().is_some_and(|last| last.text() == self.wanted.text());
-        is_labelled && has_files && self.on_node.note == Some(note)
+        let OnNode { last, folder, containers, .. } = self.on_node;
+        let has_version = self.on_node.note.is_some()
+            && !self.on_node.is_unfinished
+            && last.as_ref().is_some_and(|last| last.says_the_same(&self.wanted));
+        let has_files = rollout.files.changes.is_empty() && rollout.files.record == folder.record;
+        let text = FolderFile::of(&self.wanted, containers, &[]).text;
+        let is_published =
+            !rollout.publishes || folder.compose_file == ComposeFile::Written(sha256(text.as_bytes()));
+        is_labelled && has_version && has_files && is_published
     }
 
     /// Returns the services that go. A container that skep has neither made nor adopted stays, as one of another profile.
@@ -244,8 +233,4 @@ impl<'a> Deployment<'a> {
         }
         removed
     }
-}
-
-fn reason(text: &str) -> Vec<Change> {
-    vec![Change { key: text.to_owned(), before: None, after: None }]
 }

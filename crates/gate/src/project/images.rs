@@ -9,6 +9,7 @@ use skep_stack::compose::{Document, ProjectService};
 use skep_stack::image::Image;
 use skep_stack::image_needs::{Need, Needs};
 use skep_stack::plan::{ImageSource, Images, Resolved};
+use skep_stack::project::{Remembers, images};
 use skep_stack::pushed;
 
 use super::{OnNode, ProjectChange};
@@ -29,10 +30,12 @@ pub fn images_to_look_up<'d>(
     newer: NewerImages,
 ) -> BTreeSet<&'d str> {
     let is_known = |service: ProjectService<'_>| {
-        last_image(service, on_node).is_some() || on_node.images.iter().any(|image| image.is(service.image()))
+        let has_tag = on_node.images.iter().any(|image| image.is(service.image()));
+        last_image(service, on_node).is_some() || (has_tag && !on_node.is_new_home)
     };
     wanted
         .services()
+        .filter(|service| !images::is_only_local(*service))
         .filter(|service| newer == NewerImages::Take || !is_known(*service))
         .map(ProjectService::image)
         .collect()
@@ -59,7 +62,7 @@ pub fn choose_images(
             {
                 present.to_owned()
             }
-            Some(Err(why)) => {
+            Some(Err(why)) if !images::has_build(service) => {
                 let statement = format!("cannot look up the image `{}`: {why}", service.image());
                 warnings.push(
                     Finding::of_service(&service.name(), statement, engine_help(why))
@@ -69,15 +72,17 @@ pub fn choose_images(
             }
             _ => present.to_owned(),
         };
-        wanted.set_image(service.key, &image);
+        images::set(wanted, service.key, &image);
     }
     warnings
 }
 
 /// None unless the last files had the same name.
 fn last_image<'n>(service: ProjectService<'_>, on_node: &'n OnNode) -> Option<&'n str> {
-    let last = on_node.last.as_ref()?.service(service.key)?;
-    (last.written_image() == service.image()).then(|| last.image())
+    let last = on_node.earlier()?.service(service.key).filter(|_| !images::is_only_local(service))?;
+    // The tag of another node says nothing here.
+    let is_usable = on_node.former.is_none() || images::is_exact(last.image());
+    (last.written_image() == service.image() && is_usable).then(|| last.image())
 }
 
 /// The same image keeps its `present` name.
@@ -112,6 +117,8 @@ impl ProjectChange {
             };
             (service.image().to_owned(), need)
         };
-        rollout.made.iter().filter_map(|key| rollout.wanted.service(key)).map(need).collect()
+        let made = rollout.made.iter().filter(|key| !rollout.wanted.memory().image_ids.contains_key(*key));
+        let made = made.filter_map(|key| rollout.wanted.service(key));
+        made.filter(|service| !images::has_build(*service)).map(need).collect()
     }
 }

@@ -1,4 +1,6 @@
 use serde_json::{Value, json};
+use skep_agent::facts::projects::ProjectContainer;
+use skep_stack::image_store::Stored;
 use skep_stack::load::Project;
 use skep_stack::plan::{ImageSource, Images, Resolved};
 
@@ -28,7 +30,7 @@ fn container(service: ProjectService<'_>) -> Value {
         "Mounts": Value::from_iter(mounts),
         "HostConfig": {"NetworkMode": service.lives_in().first().map(|host| format!("container:{host}"))},
         "Labels": {
-            "com.docker.compose.config-hash": "any",
+            "com.docker.compose.config-hash": service.sum(),
             "com.docker.compose.project": "home",
             "com.docker.compose.service": service.key,
             "skep.version": service.sum(),
@@ -43,7 +45,7 @@ fn running(text: &str) -> OnNode {
     OnNode {
         states: containers.iter().filter_map(ProjectContainer::of).collect(),
         containers,
-        note: Some(Note::of(&document(FILE))),
+        note: Some(skep_stack::compose::Note::of(&document(FILE))),
         last: Some(document(FILE)),
         storage: ["/srv/vpn".to_owned()].into(),
         ..OnNode::default()
@@ -61,6 +63,9 @@ fn plan(text: &str, on_node: &OnNode) -> ProjectChange {
         also_on: Vec::new(),
         orphans: Orphans::Go,
         newer: NewerImages::Leave,
+        local: &Default::default(),
+        winners: &Default::default(),
+        data: None,
     };
     let world = skep_world::World::new("home");
     let input = ProjectInput::new(on_node, swarm, &world.inventory);
@@ -148,4 +153,18 @@ fn a_renamed_project_is_warned_of_its_empty_volume() {
     let shown = plan(&text, &on_node).shown;
     assert!(shown.warnings[0].help().contains("`was: old`"), "{shown:?}");
     assert_eq!(Vec::from_iter(shown.project.unwrap().new_storage), ["/srv/vpn", "home_rows"]);
+}
+
+#[test]
+fn a_name_server_is_told_of_systemd_resolved() {
+    let on_node = running(FILE);
+    let (swarm, world) = (SwarmSnapshot::default(), skep_world::World::new("home"));
+    let stub = Listener { port: "53/udp".to_owned(), program: "systemd-resolve".to_owned(), is_local: true };
+    let input =
+        ProjectInput { listeners: [stub].into(), ..ProjectInput::new(&on_node, &swarm, &world.inventory) };
+    let problems = |port: &str| {
+        plan(&FILE.replace("user: one", port), &on_node).decide(&input).plan().shown.problems.clone()
+    };
+    assert!(problems("ports: ['53:53/udp']")[0].help().contains("DNSStubListener"));
+    assert_eq!(problems("ports: ['192.0.2.1:53:53/udp']"), []);
 }

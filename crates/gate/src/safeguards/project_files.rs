@@ -7,25 +7,29 @@ use skep_base::words::{list, typed_word};
 use skep_docker::{Container, is_anonymous, of_stack};
 use skep_plan::cluster::{Cause, DataRisk, Finding};
 use skep_stack::compose::{self, Note, ProjectService, Storage};
+use skep_stack::listeners::Listener;
 use skep_stack::pins;
 use skep_stack::plan::advice;
+use skep_stack::project::health::RESOLVED;
+use skep_stack::project::parts;
 use skep_stack::workloads::Workload;
 
 use crate::Verdict;
-use crate::project::{ProjectChange, ProjectInput, Work};
+use crate::project::{DataMove, ProjectChange, ProjectInput, Work};
 
-pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 12] = [
+pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 13] = [
     runs_once,
     has_its_data,
+    moves_whole,
     keeps_anonymous_volumes,
     keeps_data_if_renamed,
     awaits_restore,
     keeps_its_files,
-    has_bound_files,
     has_external_parts,
     redefines_nothing,
     takes_no_name,
     takes_no_port,
+    takes_no_port_of_a_program,
     warns_neighbours,
 ];
 
@@ -38,10 +42,22 @@ fn runs_once(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Ver
     }
     for member in compose::members(stack, input.swarm) {
         let old = member.name();
-        if old == change.node.0 || project.leaves.iter().any(|node| node.0 == old) {
+        if old == change.node.0 {
             continue;
         }
-        if member.is_down() {
+        if project.leaves.iter().any(|node| node.0 == old) {
+            if input.on_node.is_new_home
+                && !input.elsewhere.is_empty()
+                && !input.on_node.of_project(stack).is_empty()
+            {
+                let message = format!("{} has old containers of {stack}, which runs on {old}", change.node);
+                let help = format!(
+                    "run `docker compose -p {stack} down` on {}; then `skep up` moves the data",
+                    change.node
+                );
+                verdict.refusals.push(advice(message, help));
+            }
+        } else if member.is_down() {
             let message = format!("{old} is down, and starts its own containers if it comes back");
             verdict.warnings.push(
                 Finding::of_subject(stack, message, "run `skep up` then, which removes them")
@@ -55,18 +71,44 @@ fn runs_once(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Ver
 }
 
 fn has_its_data(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
-    for name in change.unsure_data(input.on_node, &input.layout) {
+    let shared =
+        change.rollout().and_then(|rollout| rollout.data.as_ref()).map_or(&[][..], |data| &data.shared);
+    for name in
+        change.unsure_data(input.on_node, &input.layout).into_iter().filter(|name| !shared.contains(name))
+    {
         verdict.refusals.extend(input.catalog.missed_by_project(&change.shown.stack, &change.node, &name));
     }
 }
 
-/// Only a container that is made again in its place gets the anonymous volumes of the old one.
+fn moves_whole(change: &ProjectChange, _: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some(DataMove { from, on_both, shared, .. }) = change.rollout().and_then(|it| it.data.as_ref())
+    else {
+        return;
+    };
+    let ProjectChange { node, shown, .. } = change;
+    for name in on_both {
+        let message = format!(
+            "{} gets the files that {node} has in {name}, and those of {from} stay there",
+            shown.stack
+        );
+        let help = format!("to take those along, first move {name} away on {node}");
+        verdict.warnings.push(advice(message, help).risking(DataRisk::StayBehind));
+    }
+    for name in shared {
+        let message =
+            format!("{name} cannot move with {}, because other containers on {from} use it", shown.stack);
+        let help = format!("put it on a share, or copy it to {node} yourself; then run `skep up`");
+        verdict.refusals.push(advice(message, help).risking(DataRisk::StayBehind));
+    }
+}
+
+/// Replicas have no heirs, and neither has a service that is gone.
 fn keeps_anonymous_volumes(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
     let stack = &change.shown.stack;
     let own = input.on_node.of_project(stack);
     if change.rollout().is_some()
         && own.is_empty()
-        && let Some(paths) = anonymous_paths(input.elsewhere.iter())
+        && let Some(paths) = anonymous_paths(change, input.elsewhere.iter())
     {
         let help = format!(
             "give them named volumes first; if their files do not matter, run `skep stack rm {stack}`"
@@ -75,8 +117,17 @@ fn keeps_anonymous_volumes(change: &ProjectChange, input: &ProjectInput<'_>, ver
             format!("{stack} would start on {} without its anonymous volumes: {paths}", change.node);
         verdict.refusals.push(advice(message, help).risking(DataRisk::StayBehind));
     }
+    let removed = change.rollout().into_iter().flat_map(|rollout| &rollout.removed);
+    if let Some(paths) =
+        anonymous_paths(change, removed.filter_map(|key| own.get(key.as_str())).flatten().copied())
+    {
+        let help =
+            "a renamed service gets them if its image stays the same, and so does `skep stack rollback`";
+        let message = format!("no container gets these anonymous volumes: {paths}");
+        verdict.warnings.push(advice(message, help).risking(DataRisk::StayBehind));
+    }
     if matches!(change.work, Work::Remove)
-        && let Some(paths) = anonymous_paths(own.into_values().flatten())
+        && let Some(paths) = anonymous_paths(change, own.into_values().flatten())
     {
         let message = format!("if {stack} is deployed again, its anonymous volumes are empty: {paths}");
         verdict.warnings.push(
@@ -86,11 +137,20 @@ fn keeps_anonymous_volumes(change: &ProjectChange, input: &ProjectInput<'_>, ver
     }
 }
 
-/// `/data in home-db-1`. None if these containers have no anonymous volume.
-fn anonymous_paths<'c>(containers: impl Iterator<Item = &'c Container>) -> Option<String> {
+/// `/data in home-db-1`. None if these containers have no anonymous volume without an heir.
+fn anonymous_paths<'c>(
+    change: &ProjectChange,
+    containers: impl Iterator<Item = &'c Container>,
+) -> Option<String> {
+    let heirs = change.rollout().into_iter().flat_map(|rollout| rollout.heirs.values());
+    let inherited = Vec::from_iter(heirs.flat_map(|volumes| volumes.values()).map(String::as_str));
+    let moves = |name: &str| {
+        change.starting().into_iter().flat_map(ProjectService::storage).any(|it| it.name == name)
+    };
+    let is_lost = |name: &str| is_anonymous(name) && !inherited.contains(&name) && !moves(name);
     let mut paths = Vec::new();
     for container in containers {
-        let anonymous = container.mounts().filter(|mount| mount.volume().is_some_and(is_anonymous));
+        let anonymous = container.mounts().filter(|mount| mount.volume().is_some_and(is_lost));
         paths.extend(
             anonymous.filter_map(|mount| Some(format!("{} in {}", mount.destination()?, container.name()))),
         );
@@ -156,11 +216,12 @@ fn awaits_restore(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mu
 fn keeps_its_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
     for service in change.starting() {
         let own = input.on_node.of_service(service).pop();
-        let Some(container) = own.or(input.on_node.replaced_by(service)) else { continue };
+        let former = input.elsewhere.iter().find(|one| service.has(one));
+        let Some(container) = own.or(input.on_node.replaced_by(service)).or(former) else { continue };
         for new in service.storage().filter(|new| new.is_writable && input.layout.stays_behind(&new.name)) {
             let Some(old) = other_files(container, &new) else { continue };
             let statement = format!("it gets {} at {}, and its files are in {old}", new.name, new.target);
-            if input.on_node.storage.contains(&new.name) {
+            if input.on_node.storage.contains(&new.name) || is_users_file(change, &new.name) {
                 let finding =
                     Finding::of_service(&service.name(), statement, "the old files stay on the node");
                 verdict.warnings.push(finding.risking(DataRisk::Replaced));
@@ -177,6 +238,11 @@ fn keeps_its_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
     }
 }
 
+fn is_users_file(change: &ProjectChange, name: &str) -> bool {
+    let version = change.rollout().and_then(|rollout| rollout.files.record.files.get(Path::new(name)));
+    version.is_some_and(|version| !version.is_folder())
+}
+
 /// What a container writes to at the same target. None if that is the same.
 fn other_files<'c>(container: &'c Container, new: &Storage) -> Option<&'c str> {
     let is_there = |path: &str| Path::new(path) == Path::new(&new.target);
@@ -184,44 +250,6 @@ fn other_files<'c>(container: &'c Container, new: &Storage) -> Option<&'c str> {
         container.mounts().find(|mount| mount.is_writable() && mount.destination().is_some_and(is_there))?;
     let old = if mount.is_bind() { mount.source()? } else { mount.volume()? };
     (Path::new(old) != Path::new(&new.source)).then_some(old)
-}
-
-/// An engine makes an empty folder in the place of a path that does not exist.
-fn has_bound_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
-    let node = &change.node;
-    for (name, local) in input.local.iter().filter(|(name, _)| input.on_node.storage.contains(*name)) {
-        let message = format!("{local} has no effect, because {} binds {name} of {node}", change.shown.stack);
-        verdict.warnings.push(advice(message, "an entry of `files` places yours there"));
-    }
-    for service in change.starting() {
-        let absent = service
-            .storage()
-            .filter(|one| is_folder(&one.name) && !input.on_node.storage.contains(&one.name));
-        for Storage { name, is_writable, .. } in absent {
-            let help = if let Some(local) = input.local.get(&name) {
-                format!(
-                    "to place yours there, add `{}: {{from: {local}, to: {name}}}` to `files`, and run `skep up`",
-                    service.key
-                )
-            } else if !is_writable && !is_written(change, &name) {
-                format!("copy it to {node}, restore it from a backup, or place it with `files`")
-            } else if let Some((owner, disk)) = input.layout.missing_disk(&name, &node.0) {
-                format!("it belongs on the disk {} of {owner}", disk.display())
-            } else {
-                continue;
-            };
-            verdict.refusals.push(Finding::of_service(
-                &service.name(),
-                format!("it binds {name}, which {node} lacks"),
-                help,
-            ));
-        }
-    }
-}
-
-fn is_written(change: &ProjectChange, folder: &str) -> bool {
-    let mut all = change.starting().into_iter().flat_map(ProjectService::storage);
-    all.any(|one| one.is_writable && Path::new(folder).starts_with(&one.name))
 }
 
 fn has_external_parts(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
@@ -302,11 +330,11 @@ fn takes_no_port(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut
     let containers = &input.on_node.containers;
     for service in change.starting() {
         let held = Vec::from_iter(input.on_node.of_service(service).into_iter().flat_map(Container::ports));
-        for (_, port) in input.ports.iter().filter(|(key, port)| key == service.key && !held.contains(port)) {
+        for (port, _) in parts::ports(service).filter(|(port, _)| !held.contains(port)) {
             let mut others =
                 input.workloads.iter().filter(|other| other.stack() != Some(&change.shown.stack));
             let Some(owner) =
-                others.find(|other| other.ports_on(&change.node, input.swarm, containers).contains(port))
+                others.find(|other| other.ports_on(&change.node, input.swarm, containers).contains(&port))
             else {
                 continue;
             };
@@ -316,6 +344,30 @@ fn takes_no_port(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut
                 Workload::Project(_) => verdict.warnings.push(finding),
                 _ => verdict.refusals.push(finding),
             }
+        }
+    }
+}
+
+/// A port at one address may be free although a program has it at another.
+fn takes_no_port_of_a_program(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    for service in change.starting() {
+        let ports =
+            Vec::from_iter(parts::ports(service).filter(|(_, address)| address.is_none()).map(|it| it.0));
+        let Some(Listener { port, program, .. }) =
+            input.listeners.iter().find(|own| ports.contains(&own.port))
+        else {
+            continue;
+        };
+        let statement = format!("{program} has the port {port} on {}", change.node);
+        // The kernel cuts the name of a program. Any other one may be in a container that this plan stops.
+        if program == "systemd-resolve" {
+            verdict.refusals.push(Finding::of_service(&service.name(), statement, RESOLVED));
+        } else {
+            verdict.warnings.push(Finding::of_service(
+                &service.name(),
+                statement,
+                "give one of the two another port",
+            ));
         }
     }
 }

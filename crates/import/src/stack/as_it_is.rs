@@ -19,8 +19,9 @@ use super::obstacles::{different_replicas, no_way_back};
 use super::own_files::{NODE_FILE, Origin, word};
 use super::project::{Project, plain_name};
 use super::project_networks::BRIDGE;
+use super::secrets::has_secret;
 use super::values::{entries, items, pairs, same, size};
-use super::{Imported, Writer};
+use super::{File, Imported, Writer};
 use crate::document::Part;
 
 const HEADING: &str = "# What the other files have taken from the shell of the node. Values here win.\n\n";
@@ -65,11 +66,13 @@ impl Project<'_> {
         owners
     }
 
-    /// The folder with the project's own `files`, whose merged content is `own`.
+    /// The folder with the project's own `files`, whose merged content is `own`. `bound` are those that its
+    /// containers read, with their modes.
     pub fn with_files_as_they_are(
         &self,
         origin: &Origin,
         files: BTreeMap<String, Vec<u8>>,
+        bound: BTreeMap<String, (u32, Vec<u8>)>,
         own: &Yaml,
     ) -> Imported {
         let swarm = SwarmSnapshot::default();
@@ -89,6 +92,11 @@ impl Project<'_> {
             ..Imported::default()
         };
         imported.add_copies(files, own, &whole.variables);
+        for (path, (mode, content)) in bound {
+            let text = String::from_utf8_lossy(&content);
+            let is_private = mode & 0o004 == 0 || has_secret(&text) || whole.variables.are_in(&text);
+            imported.files.entry(path).or_insert(File { content, is_private, mode: Some(mode) });
+        }
         let added = Part::map([("services", Part::map(services))]);
         if added.is_present() {
             imported.add(NODE_FILE, format!("{HEADING}{}", added.to_yaml()).into(), false);

@@ -35,6 +35,7 @@ const SAID_OTHERWISE: [&str; 7] =
     ["build", "container_name", "links", "network_mode", "shm_size", "tmpfs", "volumes_from"];
 
 /// Where the labels of a project say that its files are.
+#[derive(Clone)]
 pub struct Origin {
     /// Their folder on the node.
     pub folder: PathBuf,
@@ -42,6 +43,21 @@ pub struct Origin {
     pub compose_files: Vec<String>,
     /// The files after `--env-file`.
     pub env_files: Vec<String>,
+}
+
+impl Origin {
+    /// The same files, as the folder above has them.
+    pub fn above(&self) -> Option<Self> {
+        let folder = self.folder.parent()?.to_owned();
+        let lifted = |files: &[String]| {
+            files.iter().map(|file| below(&folder, &self.folder.join(file))).collect::<Option<_>>()
+        };
+        Some(Self {
+            compose_files: lifted(&self.compose_files)?,
+            env_files: lifted(&self.env_files)?,
+            folder,
+        })
+    }
 }
 
 /// The path in a folder, if it stays in there, and means the same to git and on any computer.

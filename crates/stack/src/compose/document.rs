@@ -7,28 +7,27 @@ use serde_json::{Value, json};
 use skep_agent::facts::projects::FOLDER;
 use skep_agent::mask::is_secret_name;
 use skep_agent::resource::file::sha256;
-use skep_docker::{ConfigKind, Container, items, text};
+use skep_docker::{COMPOSE_HASH, ConfigKind, Container, items, text};
 use skep_inventory::model::Placed;
 use skep_plan::plan::placed::on_nodes;
 
+use super::for_compose;
 use super::service::{ProjectService, VERSION_LABEL};
-use crate::config::config;
 use crate::load::{Project, seccomp_file};
 use crate::placed;
+use crate::project::Memory;
 
 /// The key of skep's own part, which Compose ignores.
-pub(super) const OWN: &str = "x-skep";
+pub(crate) const OWN: &str = "x-skep";
 const VERSION: u64 = 1;
-
-/// Keys that have had their effect, or that would let Compose do more than the plan says.
-const LEFT_OUT: [&str; 4] = ["build", "develop", "profiles", "pull_policy"];
 
 /// A project as Compose reads it on its node.
 #[derive(Clone)]
 pub struct Document {
-    pub(super) json: Value,
+    pub(crate) json: Value,
     /// The configs and secrets that were read, by their paths on the node.
-    files: BTreeMap<String, Vec<u8>>,
+    pub(crate) files: BTreeMap<String, Vec<u8>>,
+    pub(crate) memory: Memory,
 }
 
 /// Leaves out all but the name, because it has secrets.
@@ -41,34 +40,34 @@ impl fmt::Debug for Document {
 impl Document {
     /// That of the user's files, still without the content of configs and secrets.
     pub fn of(project: &Project, placed: &[Placed]) -> Self {
-        let mut json = config(project);
-        retain(&mut json, |key, _| !key.starts_with("x-"));
+        let mut json = for_compose::json(project);
         json[OWN] = json!({"version": VERSION});
-        for (key, service) in json["services"].as_object_mut().into_iter().flatten() {
-            // This is the name of an image that Compose has built.
-            if let Some(service) = service.as_object_mut() {
-                service.entry("image").or_insert(format!("{}-{key}", project.name).into());
-            }
-            retain(service, |key, _| !LEFT_OUT.contains(&key));
-            complete_binds(service, placed);
-        }
+        values_mut(&mut json, "services").for_each(|service| label_placed(service, placed));
         for network in values_mut(&mut json, "networks") {
             retain(network, |_, value| *value != json!({}));
         }
-        let mut document = Self { json, files: BTreeMap::new() };
+        let mut document = Self { json, files: BTreeMap::new(), memory: Memory::default() };
+        document.order_guests();
         document.add_seccomp_profiles(project);
         document
     }
 
     /// Reads the file of a node. None if it is damaged, or from a newer skep.
     pub fn read(text: &[u8]) -> Option<Self> {
-        let json: Value = serde_json::from_slice(text).ok()?;
-        (json[OWN]["version"] == VERSION).then(|| Self { json, files: BTreeMap::new() })
+        let mut json: Value = serde_json::from_slice(text).ok()?;
+        let memory = json.get_mut(OWN)?.as_object_mut()?.remove("memory");
+        let memory = serde_json::from_str(memory.as_ref().and_then(Value::as_str).unwrap_or("{}")).ok()?;
+        (json[OWN]["version"] == VERSION).then(|| Self { json, files: BTreeMap::new(), memory })
     }
 
     /// The text of that file.
     pub fn text(&self) -> String {
-        format!("{:#}\n", self.json)
+        let mut json = self.json.clone();
+        if self.memory != Memory::default() {
+            // Compose looks for variables in all texts, and a path may have a dollar sign.
+            json[OWN]["memory"] = json!(self.memory).to_string().replace('$', "\\u0024").into();
+        }
+        format!("{json:#}\n")
     }
 
     /// The name of the project.
@@ -120,8 +119,9 @@ impl Document {
 
     /// Notes the containers that are as this file says, whatever their labels are.
     pub fn adopt(&mut self, containers: &[&Container]) {
-        let mut ids = Vec::from_iter(containers.iter().map(|container| container.id()));
+        let mut ids = Vec::from_iter(containers.iter().map(|container| mark(container)));
         ids.sort_unstable();
+        ids.dedup();
         self.json[OWN]["adopted"] = ids.into();
     }
 
@@ -130,8 +130,8 @@ impl Document {
         container.labels().get(VERSION_LABEL).is_some() || self.has_adopted(container)
     }
 
-    pub(super) fn has_adopted(&self, container: &Container) -> bool {
-        items(&self.json[OWN]["adopted"]).any(|id| id == container.id())
+    pub(crate) fn has_adopted(&self, container: &Container) -> bool {
+        items(&self.json[OWN]["adopted"]).any(|id| id == container.id() || id == mark(container))
     }
 
     /// The names of the networks or volumes that must exist already.
@@ -167,6 +167,17 @@ impl Document {
         path
     }
 
+    /// Compose does not know that `network_mode: container:NAME` may name another service.
+    fn order_guests(&mut self) {
+        for service in self.clone().services() {
+            if let Some(host) = service.named_host().filter(|host| service.json["depends_on"][host].is_null())
+            {
+                self.json["services"][service.key]["depends_on"][host] =
+                    json!({"condition": "service_started"});
+            }
+        }
+    }
+
     fn add_seccomp_profiles(&mut self, project: &Project) {
         for service in project.root.nearest("services").entries() {
             let Some(options) = service.value.get("security_opt") else { continue };
@@ -184,26 +195,32 @@ impl Document {
     }
 }
 
-/// The short form of a bind makes its folder. A service that binds placed files changes together with them.
-fn complete_binds(service: &mut Value, placed: &[Placed]) {
+/// The name that Compose gives to the image of a service without `image`.
+pub(crate) fn built_name(project: &str, key: &str) -> String {
+    format!("{project}-{key}")
+}
+
+/// Compose's sum also fits a container that the user has made again from the same files.
+fn mark(container: &Container) -> &str {
+    container.labels().get(COMPOSE_HASH).unwrap_or(container.id())
+}
+
+/// A service that binds placed files changes together with them.
+fn label_placed(service: &mut Value, placed: &[Placed]) {
     let binds = items(&service["volumes"]).filter(|mount| mount["type"] == "bind");
     let versions =
         Vec::from_iter(binds.filter_map(|bind| on_nodes(placed, unescaped(&bind["source"]).as_ref())?.1));
     if !versions.is_empty() {
         service["labels"][placed::LABEL] = versions.join("-").into();
     }
-    let mounts = service.get_mut("volumes").and_then(Value::as_array_mut).into_iter().flatten();
-    for options in mounts.filter_map(|mount| mount.get_mut("bind")?.as_object_mut()) {
-        options.entry("create_host_path").or_insert(true.into());
-    }
 }
 
-pub(super) fn entries(map: &Value) -> impl Iterator<Item = (&str, &Value)> {
+pub(crate) fn entries(map: &Value) -> impl Iterator<Item = (&str, &Value)> {
     map.as_object().into_iter().flatten().map(|(key, value)| (key.as_str(), value))
 }
 
 /// A text or a number as the container gets it.
-pub(super) fn unescaped(value: &Value) -> String {
+pub(crate) fn unescaped(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), |text| text.replace("$$", "$"))
 }
 
@@ -211,7 +228,7 @@ fn values_mut<'j>(json: &'j mut Value, section: &str) -> impl Iterator<Item = &'
     json.get_mut(section).and_then(Value::as_object_mut).into_iter().flat_map(|map| map.values_mut())
 }
 
-fn retain(map: &mut Value, keeps: impl Fn(&str, &Value) -> bool) {
+pub(crate) fn retain(map: &mut Value, keeps: impl Fn(&str, &Value) -> bool) {
     if let Some(map) = map.as_object_mut() {
         map.retain(|key, value| keeps(key, value));
     }

@@ -10,6 +10,7 @@ use skep_plan::cluster::{Finding, Host, NextCommand};
 
 use super::{Document, LABEL};
 use crate::health::{Condition, ServiceHealth};
+use crate::project::health::Entrances;
 
 const VERSION: u32 = 1;
 
@@ -19,15 +20,20 @@ pub struct Note {
     version: u32,
     /// The name of the project.
     pub name: String,
-    services: BTreeMap<String, NotedService>,
+    pub(crate) services: BTreeMap<String, NotedService>,
     /// Its local volumes and its folders.
     pub storage: BTreeSet<String>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct NotedService {
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NotedService {
     replicas: usize,
     may_end: bool,
+    /// It then needs no container, and a prune may remove that.
+    #[serde(default)]
+    has_finished: bool,
+    #[serde(default)]
+    pub(crate) entrances: Entrances,
 }
 
 /// How a service of a project is.
@@ -47,7 +53,12 @@ impl Note {
         let services = document.services().map(|service| {
             (
                 service.key.to_owned(),
-                NotedService { replicas: service.replicas(), may_end: service.may_end() },
+                NotedService {
+                    replicas: service.replicas(),
+                    may_end: service.may_end(),
+                    has_finished: document.memory.finished.contains(service.key),
+                    entrances: Entrances::of(service),
+                },
             )
         });
         let storage = document.services().flat_map(|service| service.storage()).map(|storage| storage.name);
@@ -80,7 +91,7 @@ impl Note {
             let name = key.strip_prefix(LABEL)?.to_owned();
             let services = services
                 .split_terminator(',')
-                .map(|key| (key.to_owned(), NotedService { replicas: 1, may_end: false }));
+                .map(|key| (key.to_owned(), NotedService { replicas: 1, ..NotedService::default() }));
             Some(Self { version: VERSION, name, services: services.collect(), storage: BTreeSet::new() })
         };
         member.labels().pairs().filter_map(note).collect()
@@ -105,12 +116,17 @@ impl Note {
 
     /// How its services are, with these containers on its node.
     pub fn judge(&self, node: &NodeName, containers: &[ProjectContainer]) -> Vec<ProjectHealth> {
+        // After `docker compose down`, all services start again.
+        let is_down = containers.iter().all(|one| one.project != self.name)
+            && self.services.values().any(|service| !service.has_finished && service.replicas > 0);
         let one = |(key, wanted): (&String, &NotedService)| {
             let own = Vec::from_iter(
                 containers.iter().filter(|one| one.project == self.name && one.service == *key),
             );
+            let is_pruned = wanted.has_finished && own.is_empty() && !is_down;
             let worst = own.iter().map(|one| (wanted.condition(one), words(one))).max();
             let (condition, reason) = match worst {
+                None if is_pruned => (Condition::Finished, String::new()),
                 _ if own.len() < wanted.replicas => {
                     (Condition::Stopped, format!("{node} lists no container for it"))
                 }
@@ -123,7 +139,11 @@ impl Note {
                 service: format!("{}_{key}", self.name),
                 stack: Some(self.name.clone()),
                 condition,
-                running: own.iter().filter(|one| wanted.condition(one) <= Condition::Running).count(),
+                running: if is_pruned {
+                    wanted.replicas
+                } else {
+                    own.iter().filter(|one| wanted.condition(one) <= Condition::Running).count()
+                },
                 wanted: wanted.replicas,
                 reason,
             };

@@ -9,7 +9,9 @@ use skep_docker::compare::COMMANDS;
 use skep_docker::{Container, items, text};
 
 use super::document::{Document, OWN, entries, unescaped};
+use super::for_compose;
 use crate::compare::{Change, changes};
+use crate::project::REVISION;
 use crate::replaces::{self, Replaced};
 use crate::source::clean;
 
@@ -27,8 +29,8 @@ type Parts = BTreeMap<String, String>;
 pub struct ProjectService<'d> {
     /// Its name in the files.
     pub key: &'d str,
-    pub(super) json: &'d Value,
-    pub(super) document: &'d Document,
+    pub(crate) json: &'d Value,
+    pub(crate) document: &'d Document,
 }
 
 /// A local volume or a folder that a service mounts.
@@ -82,7 +84,7 @@ impl<'d> ProjectService<'d> {
     }
 
     /// Whether it has finished if it ends with 0. One with ports or a health check is a server.
-    pub(super) fn may_end(self) -> bool {
+    pub(crate) fn may_end(self) -> bool {
         let policy =
             self.json["deploy"]["restart_policy"]["condition"].as_str().or(self.json["restart"].as_str());
         let is_server = ["ports", "expose", "healthcheck"].iter().any(|key| !self.json[key].is_null());
@@ -93,7 +95,17 @@ impl<'d> ProjectService<'d> {
     pub fn lives_in(self) -> Vec<&'d str> {
         let modes = ["network_mode", "ipc", "pid"].map(|key| text(&self.json[key]).strip_prefix("service:"));
         let volumes = items(&self.json["volumes_from"]).map(|from| text(from).split(':').next());
-        modes.into_iter().chain(volumes).flatten().collect()
+        modes.into_iter().chain(volumes).flatten().chain(self.named_host()).collect()
+    }
+
+    /// The key of the service whose container `network_mode: container:NAME` names.
+    pub(super) fn named_host(self) -> Option<&'d str> {
+        let name = text(&self.json["network_mode"]).strip_prefix("container:")?;
+        let has_it = |other: &Self| match other.container_name() {
+            Some(own) => own == name,
+            None => format!("{}-{}-1", self.document.name(), other.key) == name,
+        };
+        self.document.services().find(has_it).map(|host| host.key)
     }
 
     /// Those, and the services in its `depends_on` with `restart: true`.
@@ -149,7 +161,7 @@ impl<'d> ProjectService<'d> {
         sha256(json!(self.parts()).to_string().as_bytes())[..16].to_owned()
     }
 
-    fn declared(self, section: &str, key: &str) -> &'d Value {
+    pub(crate) fn declared(self, section: &str, key: &str) -> &'d Value {
         &self.document.json[section][key]
     }
 
@@ -164,8 +176,11 @@ impl<'d> ProjectService<'d> {
         let mut parts = Parts::new();
         for (key, value) in entries(self.json) {
             match key {
-                // It only orders the start.
-                "depends_on" => {}
+                // They only order the start, or say where the image comes from.
+                "depends_on" | "build" | "pull_policy" => {}
+                "command" | "entrypoint" if value.is_string() => {
+                    add(&mut parts, key, &for_compose::words(text(value)).map_or(value.clone(), Value::from));
+                }
                 "restart" if value == "no" => {}
                 "volumes" => items(value).for_each(|mount| self.add_mount(&mut parts, mount)),
                 "configs" | "secrets" => items(value).for_each(|file| self.add_file(&mut parts, key, file)),
@@ -175,6 +190,9 @@ impl<'d> ProjectService<'d> {
                 _ => add(&mut parts, key, value),
             }
         }
+        parts.extend(
+            self.document.memory.revisions.get(self.key).map(|sum| (REVISION.to_owned(), sum.clone())),
+        );
         parts.remove(&format!("labels.{VERSION_LABEL}"));
         parts.remove(&format!("labels.{}", replaces::LABEL));
         parts
@@ -189,6 +207,9 @@ impl<'d> ProjectService<'d> {
             add(parts, &format!("{key}.{option}"), value);
         }
         parts.remove(&format!("{key}.bind.create_host_path"));
+        if mount["type"] == "volume" {
+            parts.remove(&format!("{key}.bind.selinux"));
+        }
     }
 
     fn add_file(self, parts: &mut Parts, section: &str, file: &Value) {

@@ -55,7 +55,7 @@ fn what_only_a_swarm_refuses_is_not_a_problem() {
     assert_eq!(allowed.problems, []);
     let mut typo = project("priviledged: true");
     check(&mut typo);
-    assert!(!typo.is_usable());
+    assert!(typo.is_usable() && typo.problems[0].message.contains("priviledged"));
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn relative_binds_start_from_the_folder_on_the_node() {
     );
     let mut at_home = project("volumes: ['~/a:/a']");
     bind_on_node(&mut at_home, &stack, &[]);
-    assert!(!at_home.is_usable());
+    assert_eq!(Vec::from_iter(Note::of(&Document::of(&at_home, &[])).storage), ["/root/a"]);
 }
 
 #[test]

@@ -135,8 +135,14 @@ pub(super) fn problems(plan: &StackPlan, surface: &Surface) -> Vec<String> {
 /// What happens to a Compose project apart from its services.
 fn project_lines(plan: &StackPlan, surface: &Surface) -> Vec<String> {
     let Some(project) = &plan.project else { return Vec::new() };
-    let leave =
-        |node| item(Tone::Bad, "remove", &format!("its containers on {node}; its data there stay"), surface);
+    let leave = |node| {
+        item(
+            Tone::Bad,
+            "remove",
+            &format!("its containers on {node}; a copy of its data stays there"),
+            surface,
+        )
+    };
     let mut lines = Vec::from_iter(project.leaves.iter().map(leave));
     if !project.new_storage.is_empty() && plan.problems.is_empty() {
         lines.push(item(

@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use std::process::Stdio;
 use std::time::Duration;
 
+use skep_exec::project::agent_starter;
 use skep_view::report::Printer;
 use skep_view::web::{Access, Token};
 use skep_watch::details::Watcher;
@@ -36,6 +37,9 @@ pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Fai
     let (mut page, mut images_due) = (LivePage::open(socket, Access::Token(token)), Instant::now());
     loop {
         let judged = watched.judge(ANSWER).await;
+        page.reach(
+            watched.fleet.sessions.iter().map(|(node, it)| (node.clone(), agent_starter(it))).collect(),
+        );
         page.show(watched.monitor.overview(&judged, Watcher::default(), |_| None), &judged);
         let mut newest = None;
         let ask_registries = async {
@@ -43,7 +47,11 @@ pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Fai
                 && let Some((manager, _)) = &judged.running
                 && let Ok(observed) = manager.snapshot().await
             {
-                newest = Some(outdated::find(manager, None, &observed).await.digests);
+                newest = Some(
+                    outdated::find(manager, None, &observed, &outdated::Running::of_swarm(&observed))
+                        .await
+                        .digests,
+                );
                 images_due = Instant::now() + IMAGES;
             }
         };

@@ -1,13 +1,21 @@
 //! Feeds the live page with overviews and logs. `skep status --web` and `skep serve` both use it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_agent::project::log;
 use skep_docker::SwarmSnapshot;
+use skep_exec::apply::project::ContainerLine;
 use skep_exec::apply::stack::{LogRange, Manager, logs};
+use skep_exec::project::{AgentStarter, log_line};
+use skep_inventory::model::NodeName;
 use skep_stack::compose::Note;
+use skep_stack::project::health::key_of;
 use skep_view::report::Overview;
 use skep_view::web::{self, Access, Feed, LogRequest};
+use skep_watch::details::LogLine;
+use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -28,11 +36,15 @@ const TAIL: usize = 100;
 
 type Running = Option<(Manager, Arc<SwarmSnapshot>)>;
 
+/// The ways to the nodes, which have the logs of their Compose projects.
+pub(crate) type Agents = BTreeMap<NodeName, AgentStarter>;
+
 pub(crate) struct LivePage {
     overviews: watch::Sender<Option<Arc<Overview>>>,
     metrics: watch::Sender<Option<String>>,
     viewers: watch::Receiver<usize>,
     running: watch::Sender<Running>,
+    agents: watch::Sender<Agents>,
     pause: Duration,
 }
 
@@ -48,8 +60,13 @@ impl LivePage {
             Feed { overviews: overviews.subscribe(), viewers: counted, logs },
             metrics.subscribe(),
         ));
-        tokio::spawn(answer_requests(requests, running.subscribe()));
-        Self { overviews, metrics, viewers, running, pause: SHORTEST }
+        let agents = watch::Sender::new(Agents::new());
+        tokio::spawn(answer_requests(requests, running.subscribe(), agents.subscribe()));
+        Self { overviews, metrics, viewers, running, agents, pause: SHORTEST }
+    }
+
+    pub(crate) fn reach(&self, agents: Agents) {
+        self.agents.send_replace(agents);
     }
 
     pub(crate) fn show(&self, overview: Overview, judged: &Judgement) {
@@ -68,14 +85,19 @@ impl LivePage {
     }
 }
 
-async fn answer_requests(mut requests: mpsc::Receiver<LogRequest>, running: watch::Receiver<Running>) {
+async fn answer_requests(
+    mut requests: mpsc::Receiver<LogRequest>,
+    running: watch::Receiver<Running>,
+    agents: watch::Receiver<Agents>,
+) {
     let open = Arc::new(Semaphore::new(LOGS));
     while let Some(request) = requests.recv().await {
         let (place, running) = (Arc::clone(&open).try_acquire_owned(), running.borrow().clone());
+        let agents = agents.borrow().clone();
         tokio::spawn(async move {
             let ended = match &place {
                 Ok(_) => tokio::select! {
-                    ended = follow(&request, running) => ended,
+                    ended = follow(&request, running, &agents) => ended,
                     () = request.lines.closed() => Ok(()),
                 },
                 Err(_) => Err(format!("{LOGS} logs are open already; close one in another tab")),
@@ -87,17 +109,14 @@ async fn answer_requests(mut requests: mpsc::Receiver<LogRequest>, running: watc
     }
 }
 
-async fn follow(LogRequest { service, lines }: &LogRequest, running: Running) -> Result<(), String> {
+async fn follow(
+    request @ LogRequest { service, lines }: &LogRequest,
+    running: Running,
+    agents: &Agents,
+) -> Result<(), String> {
     let (manager, swarm) = running.ok_or("no manager answers, so there are no logs")?;
-    let mut projects = swarm.members.iter().flat_map(Note::on_member);
-    let found = match swarm.service(service) {
-        Some(found) => found.clone(),
-        None if projects.any(|note| service.starts_with(&format!("{}_", note.name))) => {
-            return Err(format!(
-                "only its node has the logs of a Compose project; run `skep stack logs {service}`"
-            ));
-        }
-        None => return Err("the swarm no longer has this service".to_owned()),
+    let Some(found) = swarm.service(service).cloned() else {
+        return follow_project(request, &swarm, agents).await;
     };
     let range = LogRange { tail: Some(TAIL), since: None, follow: true };
     let own = manager.apart();
@@ -115,4 +134,28 @@ async fn follow(LogRequest { service, lines }: &LogRequest, running: Running) ->
             return ended;
         }
     }
+}
+
+async fn follow_project(
+    LogRequest { service, lines }: &LogRequest,
+    swarm: &SwarmSnapshot,
+    agents: &Agents,
+) -> Result<(), String> {
+    let found = swarm.members.iter().find_map(|member| {
+        let words = |note: &Note| Some(format!("{} {} {}", log::COMMAND, note.name, key_of(note, service)?));
+        Some((NodeName::from(member.name()), Note::on_member(member).iter().find_map(words)?))
+    });
+    // The name comes from a label, and becomes a part of a command.
+    let is_plain = service.chars().all(|sign| sign.is_ascii_alphanumeric() || "._-".contains(sign));
+    let (node, words) = found.filter(|_| is_plain).ok_or("the swarm no longer has this service")?;
+    let start = agents.get(&node).ok_or_else(|| format!("{node} has this log, and does not answer"))?;
+    let mut printed = BufReader::new(start(words).await.map_err(|error| error.to_string())?).split(b'\n');
+    while let Some(line) = printed.next_segment().await.map_err(|error| error.to_string())? {
+        if let Some(ContainerLine { at, container, text }) = log_line(&String::from_utf8_lossy(&line)) {
+            let _ = lines
+                .send(Ok(LogLine { at, task: container, node: node.0.clone(), text, is_error: false }))
+                .await;
+        }
+    }
+    Ok(())
 }

@@ -27,6 +27,7 @@ use skep_stack::health::Assessment;
 use skep_stack::health::Condition;
 use skep_stack::jobs;
 use skep_stack::ledger::{ImageState, Ledger};
+use skep_stack::project;
 use skep_view::metrics::{Backups, Reading};
 use skep_view::report::{Overview, Status};
 use skep_volumes::sources;
@@ -125,6 +126,9 @@ impl Monitor {
         }
         let mut status = status(health, unreachable, &look, observed.as_deref(), &floating::sockets(&view));
         let of_projects = skep_watch::project_services(&view, &observed.clone().unwrap_or_default());
+        status
+            .addresses
+            .extend(observed.iter().flat_map(|swarm| project::health::addresses(&view, swarm, &of_projects)));
         status.services.extend(of_projects.into_iter().map(|one| one.health));
         status.services.sort_by(|one, other| one.service.cmp(&other.service));
         let shares = shares::states(&view);

@@ -1,30 +1,30 @@
 //! Executes the plan of a project, and goes back to its last files if that fails.
 
-use std::time::{Duration, Instant};
+use std::cell::Cell;
+use std::time::Instant;
 
 use skep_agent::host::Fault;
+use skep_agent::project::store::{CURRENT, NEXT, PREVIOUS};
+use skep_agent::project::write::FileChange;
+use skep_agent::project::{Home, Request};
 use skep_base::words::shell_word;
 use skep_event::Event;
 use skep_gate::Allowed;
 use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE, Work};
-use skep_stack::compose::{Document, Note, ProjectHealth};
-use skep_stack::health::Condition;
-use skep_wait::Wait;
+use skep_stack::project::{Remembers, earlier, parts};
 
-use super::{CURRENT, Compose, NEXT};
+use super::watch::Launch;
+use super::{Compose, masked};
 use crate::apply::millis;
 use crate::apply::stack::Waiting;
-use crate::apply::stack::logs::masked_line;
 use crate::fleet::HostSession;
-
-/// How long a container may end again and again. A program often does so until its database runs.
-const FAILING: Duration = Duration::from_secs(30);
+use crate::project::objection;
 
 /// Executes an allowed plan on one node.
 pub struct ProjectExecutor<'a> {
-    compose: Compose<'a>,
+    pub(super) compose: Compose<'a>,
     change: &'a Allowed<ProjectChange>,
-    waiting: Waiting<'a>,
+    pub(super) waiting: Waiting<'a>,
 }
 
 impl<'a> ProjectExecutor<'a> {
@@ -36,22 +36,26 @@ impl<'a> ProjectExecutor<'a> {
     /// Sends the files of a deployment, and lets Compose check them. No container stops for that.
     pub async fn prepare(&self) -> Result<(), Fault> {
         let Some(rollout) = self.change.rollout() else { return Ok(()) };
+        let compose = &self.compose;
         let sent = async {
-            // If the first deployment fails or is killed, it goes back to the user's own files, or goes on from them.
-            if let Some(last) = &rollout.last
-                && rollout.adopts
-            {
-                self.compose.send(last).await?;
-                self.compose.keep(last).await?;
+            compose.run("has_compose").await.map_err(|fault| self.about_compose(&fault))?;
+            if let Some(objection) = objection(compose.session, &rollout.wanted).await? {
+                return Err(self.about_compose(&Fault::new(compose.session.node(), objection)));
             }
-            self.compose.send(&rollout.wanted).await
+            compose.send_contents(rollout).await
         };
-        sent.await.map_err(|fault| self.about_compose(&fault).help("no container was changed"))
+        sent.await.map_err(|fault| fault.help("no container was changed"))
     }
 
-    /// Removes the project from a node that it leaves.
+    /// Removes the project from a node that it leaves, and sets aside the data that have moved.
     pub async fn leave(&self) -> Result<(), Fault> {
-        self.compose.remove().await
+        self.compose.remove().await?;
+        let data = self.change.rollout().and_then(|rollout| rollout.data.as_ref());
+        let own = data.filter(|data| data.from == *self.compose.session.node());
+        for moved in own.iter().flat_map(|data| &data.moved).filter(|moved| moved.departs) {
+            self.compose.ask(&Request::Depart(moved.name.clone())).await?;
+        }
+        Ok(())
     }
 
     /// Does the work. Returns whether all its services run.
@@ -59,11 +63,10 @@ impl<'a> ProjectExecutor<'a> {
         match &self.change.work {
             Work::Deploy(rollout) => Box::pin(self.deploy(rollout)).await,
             Work::Restart(deployed, keys) => {
-                let restart = async {
-                    self.compose.stop(keys).await?;
-                    self.compose.start(CURRENT, keys, self.waiting.limit).await
-                };
-                Ok(self.watch(deployed, keys, restart).await?.is_empty())
+                let stop = self.compose.stop(keys);
+                let launch =
+                    Launch { document: deployed, file: CURRENT, started: keys, awaited: keys, fresh: keys };
+                self.watch(&launch, stop).await?.into_result()
             }
             Work::Remove => self.remove().await.map(|()| true),
         }
@@ -86,28 +89,122 @@ impl<'a> ProjectExecutor<'a> {
 
     async fn deploy(&self, rollout: &Rollout) -> Result<bool, Fault> {
         let compose = &self.compose;
+        let home = &rollout
+            .wanted
+            .home()
+            .ok_or_else(|| Fault::new(compose.name, "it has no folder").help("run `skep up`"))?;
         let has_way_back = rollout.last.is_some() || !rollout.replaced.is_empty();
-        if !has_way_back {
-            compose.keep(&rollout.wanted).await?;
+        // After a failure or a kill, the way back needs what only the old containers know.
+        if let Some(current) = rollout.last.as_ref().or((!has_way_back).then_some(&rollout.wanted)) {
+            compose.save_version(CURRENT, current).await?;
         }
+        compose.save_version(NEXT, &rollout.wanted).await?;
+        let built = rollout.built.iter().filter_map(|key| rollout.wanted.service(key));
+        let contexts = Vec::from_iter(built.flat_map(parts::contexts));
+        let (early, late) =
+            rollout.files.changes.iter().cloned().partition(|it| parts::is_below(&it.path, &contexts));
+        self.build(home, rollout, early).await?;
+
+        let has_files = Cell::new(false);
         let change = async {
             self.set_aside(rollout).await?;
             compose.remove_services(&rollout.removed).await?;
-            compose.make(NEXT, &rollout.made).await?;
-            compose.start(NEXT, &rollout.started, self.waiting.limit).await
+            self.change_files(home, &rollout.made, late).await?;
+            has_files.set(true);
+            if rollout.publishes {
+                compose.publish(home, &rollout.wanted, &rollout.made).await?;
+            }
+            compose.make(home, NEXT, &rollout.made, &rollout.heirs).await
         };
-        let failed = self.watch(&rollout.wanted, &rollout.awaited, change).await;
-        if self.waiting.stop.is_asked() {
-            return Err(stopped(compose.name));
+        let Rollout { wanted, started, awaited, changed, .. } = rollout;
+        let fresh = &[&started[..], changed].concat();
+        let outcome =
+            self.watch(&Launch { document: wanted, file: NEXT, started, awaited, fresh }, change).await?;
+        if let Some(key) = outcome.slow_with_data.iter().find(|key| changed.contains(key)) {
+            self.keep(home, rollout).await?;
+            return Err(self.still_starting(rollout, key));
         }
-        let is_at_fault = |key: &String| failed.as_ref().map_or(true, |failed| failed.contains(key));
-        if has_way_back && rollout.changed.iter().any(is_at_fault) {
-            let cause = failed.err().map(|fault| format!(" ({})", fault.cause)).unwrap_or_default();
-            return Err(self.go_back(rollout, &cause).await);
+        if has_way_back && changed.iter().any(|key| outcome.fault.is_some() || outcome.failed.contains(key)) {
+            let cause = outcome.fault.map(|fault| format!(" ({})", fault.cause)).unwrap_or_default();
+            return Err(self.go_back(home, rollout, &cause).await);
         }
-        compose.keep(&rollout.wanted).await?;
-        compose.run("tidy_up").await?;
-        Ok(failed?.is_empty())
+        if has_files.get() {
+            self.keep(home, rollout).await?;
+        }
+        outcome.into_result()
+    }
+
+    /// The old containers still run meanwhile.
+    async fn build(&self, home: &Home, rollout: &Rollout, files: Vec<FileChange>) -> Result<(), Fault> {
+        if rollout.built.is_empty() {
+            return Ok(());
+        }
+        let compose = &self.compose;
+        let build = async {
+            self.change_files(home, &[], files).await?;
+            compose.publish(home, &rollout.wanted, &rollout.made).await?;
+            compose.build(home, &rollout.built).await
+        };
+        let Err(fault) = self.unless_stopped(build).await? else { return Ok(()) };
+        compose.ask(&Request::Undo(home.clone())).await?;
+        if let Some(last) = &rollout.last {
+            // The first one moves the tags back.
+            compose.publish(home, last, &rollout.made).await?;
+            compose.publish(home, last, &[]).await?;
+            compose.finish(last, rollout.previous.as_ref()).await?;
+        }
+        Err(fault.help(format!(
+            "no container was changed; {} on the node has all that the build has printed",
+            compose.path("output")
+        )))
+    }
+
+    /// A program may write its settings when it stops, so these services stop first.
+    async fn change_files(
+        &self,
+        home: &Home,
+        users: &[String],
+        changes: Vec<FileChange>,
+    ) -> Result<(), Fault> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        self.compose.for_services("stop_services", users).await?;
+        self.compose.ask(&Request::Change(home.clone(), changes)).await
+    }
+
+    /// Makes the new version the current one.
+    async fn keep(&self, home: &Home, rollout: &Rollout) -> Result<(), Fault> {
+        let compose = &self.compose;
+        let mut current = rollout.wanted.clone();
+        current.remember(&compose.containers().await?);
+        let replaced = rollout.last.as_ref().filter(|last| earlier::runs_differently(last, &current));
+        compose.save(replaced.map(|last| (PREVIOUS, last.text()))).await?;
+        if rollout.publishes {
+            compose.publish(home, &current, &[]).await?;
+        }
+        compose.ask(&Request::Record(home.clone(), rollout.files.record.clone())).await?;
+        compose.save_version(CURRENT, &current).await?;
+        compose.finish(&current, replaced.or(rollout.previous.as_ref())).await
+    }
+
+    fn still_starting(&self, rollout: &Rollout, key: &str) -> Fault {
+        let name = self.compose.name;
+        let seconds = self.waiting.limit.as_secs();
+        let mut help =
+            format!("follow it with `skep stack logs {name} {key} -f`, and run `skep up` when it is ready");
+        if rollout.last.is_some() {
+            help += &format!(
+                "; `skep stack rollback {name}` goes back to the last version, on the data as they are then"
+            );
+        }
+        Fault::new(
+            name,
+            format!(
+                "{key} is not ready after {seconds} s; it keeps running, because it may be changing its data"
+            ),
+        )
+        .help(help)
     }
 
     /// Stops the single containers for good, and frees their names.
@@ -128,9 +225,9 @@ impl<'a> ProjectExecutor<'a> {
     }
 
     /// Returns what has become of the project.
-    async fn go_back(&self, rollout: &Rollout, cause: &str) -> Fault {
+    async fn go_back(&self, home: &Home, rollout: &Rollout, cause: &str) -> Fault {
         let name = self.compose.name;
-        let why_not = match Box::pin(self.run_last_version(rollout)).await {
+        let why_not = match Box::pin(self.run_last_version(home, rollout)).await {
             Ok(failed) if failed.is_empty() => {
                 return Fault::new(
                     name,
@@ -145,118 +242,39 @@ impl<'a> ProjectExecutor<'a> {
             .help(format!("see `skep stack ps {name}` and `skep stack logs {name}`"))
     }
 
-    async fn run_last_version(&self, rollout: &Rollout) -> Result<Vec<String>, Fault> {
+    async fn run_last_version(&self, home: &Home, rollout: &Rollout) -> Result<Vec<String>, Fault> {
         let compose = &self.compose;
         let was_there = |key: &String| rollout.last.as_ref().is_some_and(|last| last.service(key).is_some());
         let (old, new): (Vec<_>, Vec<_>) =
             rollout.changed.iter().chain(&rollout.removed).cloned().partition(was_there);
         compose.remove_services(&new).await?;
+        compose.for_services("stop_services", &old).await?;
+        compose.ask(&Request::Undo(home.clone())).await?;
         for (single, id) in rollout.single_containers() {
             self.rename(id, single.name).await?;
             compose.api.revive(id, single.restart).await.map_err(|error| compose.fault(error))?;
         }
         let Some(last) = &rollout.last else { return compose.remove().await.map(|()| Vec::new()) };
+        let mut heirs = last.memory().anonymous.clone();
+        let existing = compose.volumes().await.map_err(|error| compose.fault(error))?;
+        heirs.values_mut().for_each(|volumes| volumes.retain(|_, name| existing.contains(name)));
+        heirs.retain(|key, volumes| old.contains(key) && !volumes.is_empty());
         let change = async {
-            compose.make(CURRENT, &old).await?;
-            compose.start(CURRENT, &old, self.waiting.limit).await
+            compose.publish(home, last, &old).await?;
+            compose.make(home, CURRENT, &old, &heirs).await
         };
-        let failed = self.watch(last, &old, change).await?;
-        compose.run("tidy_up").await.map(|_| failed)
-    }
-
-    /// Does `work`, and waits until these services run. Returns the keys of those that have failed.
-    async fn watch(
-        &self,
-        document: &Document,
-        keys: &[String],
-        work: impl Future<Output = Result<(), Fault>>,
-    ) -> Result<Vec<String>, Fault> {
-        let Waiting { sink, stop, .. } = self.waiting;
-        let begun = Instant::now();
-        for service in keys.iter().filter_map(|key| document.service(key)) {
-            sink(Event::ServiceStarted { service: service.name() });
-        }
-        let done = tokio::select! {
-            done = work => done.map_err(|fault| self.about_compose(&fault)),
-            () = stop.asked() => return Err(stopped(self.compose.name)),
-        };
-        let note = Note::of(document).only(keys);
-        let mut failed = Vec::new();
-        for ProjectHealth { key, health, .. } in self.settle(&note).await? {
-            let service = health.service.clone();
-            if health.is_well() && done.is_ok() {
-                sink(Event::ServiceDone { service, how: health.summary(), ms: millis(begun.elapsed()) });
-            } else if health.is_well() {
-                sink(Event::ServiceFailed {
-                    service,
-                    cause: "Compose has not finished".to_owned(),
-                    log: Vec::new(),
-                });
-            } else {
-                sink(Event::ServiceFailed {
-                    service,
-                    cause: health.summary(),
-                    log: self.last_lines(document, &key).await,
-                });
-                failed.push(key);
-            }
-        }
-        done.map(|()| failed)
-    }
-
-    /// Waits until no service starts any more, or one has failed for too long.
-    async fn settle(&self, note: &Note) -> Result<Vec<ProjectHealth>, Fault> {
-        let mut wait = Wait::new(format!("{} to run", note.name), self.waiting.limit);
-        loop {
-            let all = self.compose.judge(note).await?;
-            let is_open = |one: &ProjectHealth| match one.health.condition {
-                Condition::Starting => true,
-                Condition::Failed => wait.elapsed() < FAILING,
-                Condition::Finished | Condition::Running | Condition::Stopped => false,
-            };
-            if !all.iter().any(is_open) || self.waiting.stop.is_asked() || !wait.goes_on().await {
-                return Ok(all);
-            }
-        }
-    }
-
-    async fn last_lines(&self, document: &Document, key: &str) -> Vec<String> {
-        let script = format!(
-            "containers -f label=com.docker.compose.service={} | head -n 1 | xargs -r docker logs --tail 5 2>&1",
-            shell_word(key)
-        );
-        // Without its secrets, a log cannot be masked.
-        match tokio::try_join!(self.compose.run(&script), self.secrets_on_node(document)) {
-            Ok((printed, secrets)) => {
-                String::from_utf8_lossy(&printed).lines().map(|line| masked(line, &secrets)).collect()
-            }
-            Err(_) => vec!["(skep cannot read its log)".to_owned()],
-        }
-    }
-
-    /// The last files of a project do not have the contents of its secrets.
-    async fn secrets_on_node(&self, document: &Document) -> Result<Vec<String>, Fault> {
-        let script = "for file in \"$folder\"/files/*; do cat \"$file\" || true; echo; done";
-        let mut secrets = document.secrets();
-        secrets.push(String::from_utf8_lossy(&self.compose.run(script).await?).into_owned());
-        Ok(secrets)
+        let launch = Launch { document: last, file: CURRENT, started: &old, awaited: &old, fresh: &old };
+        let outcome = self.watch(&launch, change).await?;
+        compose.finish(last, rollout.previous.as_ref()).await?;
+        outcome.fault.map_or(Ok(outcome.failed), Err)
     }
 
     /// Compose may repeat a value of the file in its error.
-    fn about_compose(&self, fault: &Fault) -> Fault {
+    pub(super) fn about_compose(&self, fault: &Fault) -> Fault {
         let secrets = self.change.rollout().map(|rollout| rollout.wanted.secrets()).unwrap_or_default();
         Fault::new(
             self.compose.name,
             format!("Compose on {}: {}", fault.what, masked(&fault.cause, &secrets)),
         )
     }
-}
-
-fn masked(line: &str, secrets: &[String]) -> String {
-    masked_line(line, &Vec::from_iter(secrets.iter().map(String::as_str)))
-}
-
-fn stopped(project: &str) -> Fault {
-    Fault::new(project, "skep was stopped, and Compose finishes its current step")
-        .help("run the same command again")
 }

@@ -5,6 +5,8 @@ project=@PROJECT@
 folder=@FOLDER@/$project
 home=/root
 limit=0
+lines=1
+networks=/dev/null
 
 # A variable of this login must not become one of the project.
 docker_compose() {
@@ -34,9 +36,9 @@ compose() (
     cd "$folder"
     exec 9>lock
     flock 9
-    [ "$2" != up ] || hold_overlays "$1.networks" >output 2>&1
+    hold_overlays "$networks" >output 2>&1
     docker_compose --file "$@" >output 2>&1 && exit
-    if [ $? = 124 ]; then echo "it has not started after $limit s"; else tail -n 1 output; fi >&2
+    if [ $? = 124 ]; then echo "it has not started after $limit s"; else grep . output | tail -n "$lines" | paste -sd ' '; fi >&2
     exit 1
 )
 
@@ -55,60 +57,29 @@ containers() {
     docker ps -aq -f "label=com.docker.compose.project=$project" -f label=com.docker.compose.oneoff=False "$@"
 }
 
-remove_services() {
+stop_services() {
     shift
     for service; do
-        containers -f "label=com.docker.compose.service=$service" | xargs -r docker stop | xargs -r docker rm >/dev/null
-    done
+        containers -f "label=com.docker.compose.service=$service"
+    done | xargs -r docker stop
 }
 
-# Without a file, Compose would also remove a network that it has made once, and that the project now calls external.
+remove_services() {
+    stop_services "$@" | xargs -r docker rm >/dev/null
+}
+
+# Prints the version that it had. Without a file, Compose would also remove a network that it has made once, and that the
+# project now calls external.
 remove_project() {
     for file in compose.json next.json; do
         [ -f "$folder/$file" ] || continue
         compose $file down --remove-orphans
+        cat "$folder/$file"
         break
     done
-    rm -rf "$folder"
 }
 
-make_folders() {
+has_compose() {
     docker_compose version >/dev/null 2>&1 || { echo 'it is not installed; `skep up` installs it' >&2; exit 1; }
-    mkdir -p "$folder/new" "$folder/files"
-}
-
-# Any user in a container may read a file that is bound there. On the node, only root can open the folder above it.
-take_files() {
-    for file in "$folder"/new/*; do
-        [ -f "$file" ] || continue
-        chmod 555 "$file"
-        sync -d "$file"
-        [ -f "$folder/files/${file##*/}" ] || mv "$file" "$folder/files"
-    done
-    rm -r "$folder/new"
-}
-
-replace() {
-    cat >"$folder/$1.new"
-    sync -d "$folder/$1.new"
-    mv "$folder/$1.new" "$folder/$1"
-    sync -d "$folder"
-}
-
-# Makes the version that was sent last the current one. The argument is its note.
-keep_next() {
-    replace compose.json.networks <"$folder/next.json.networks"
-    replace compose.json <"$folder/next.json"
-    printf %s "$1" | replace note.json
-}
-
-# Removes the configs and secrets that neither the current file nor a container has.
-tidy_up() {
-    rm -f "$folder"/next.json*
-    ids=$(containers)
-    bound=$(echo "$ids" | xargs -r docker inspect -f '{{.Mounts}}')
-    for file in "$folder"/files/*; do
-        echo "$bound" | grep -qF "$file" - "$folder/compose.json" || rm -f "$file"
-    done
 }
 

@@ -48,7 +48,7 @@ impl Compose<'_> {
 
 impl ContainerLine {
     /// Reads `web-1  | 2026-03-01T14:00:00.123Z text`. None for Compose's own remarks.
-    fn read(line: &str) -> Option<Self> {
+    pub(crate) fn read(line: &str) -> Option<Self> {
         let (container, rest) = line.split_once(" | ")?;
         let (at, text) = rest.split_once(' ').unwrap_or((rest, ""));
         Some(Self {

@@ -2,11 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::Value;
 use skep_agent::facts::projects::{NOTE, ProjectContainer};
 use skep_agent::host::Fault;
+use skep_agent::project::folder::Owner;
+use skep_agent::project::state;
+use skep_agent::project::store::{NEXT, PREVIOUS};
 use skep_agent::server::data::{Depth, Question};
 use skep_base::words::shell_word;
-use skep_docker::{COMPOSE_HASH, ConfigKind, Container, ContainerFile, Volume};
+use skep_docker::{COMPOSE_HASH, ConfigKind, Container, Volume};
 use skep_engine::Error;
 use skep_gate::project::OnNode;
 use skep_inventory::model::Placed;
@@ -14,6 +18,8 @@ use skep_stack::compose::{Document, Note, ProjectHealth};
 use skep_stack::convert::{Content, convert};
 use skep_stack::image_store::Stored;
 use skep_stack::load::Project;
+use skep_stack::project::local::Source;
+use skep_stack::project::secrets::Object;
 
 use super::{CURRENT, Compose};
 use crate::data;
@@ -22,13 +28,13 @@ impl Compose<'_> {
     /// Reads the engine and skep's files, and looks for these paths.
     pub async fn read(&self, paths: &[String]) -> Result<OnNode, Fault> {
         let script = format!(
-            "for file in {CURRENT} {NOTE}; do [ ! -e \"$folder/$file\" ] || cat \"$folder/$file\"; printf '\\0'; done"
+            "for file in {CURRENT} {NOTE} {PREVIOUS} {NEXT}; do [ ! -e \"$folder/$file\" ] || cat \"$folder/$file\"; printf '\\0'; done"
         );
         let (printed, engine, existing) =
             tokio::join!(self.run(&script), self.read_engine(), self.existing(paths));
         let mut on_node = engine.map_err(|error| self.fault(error))?;
         let printed = String::from_utf8_lossy(&printed?).into_owned();
-        let [last, note] = &Vec::from_iter(printed.split_terminator('\0'))[..] else {
+        let [last, note, previous, next] = &Vec::from_iter(printed.split_terminator('\0'))[..] else {
             return Err(Fault::new(self.session.node(), "its answer about a project is not complete"));
         };
         if !last.is_empty() {
@@ -42,7 +48,10 @@ impl Compose<'_> {
             );
         }
         on_node.note = Note::read(note);
+        on_node.previous = Document::read(previous.as_bytes());
+        on_node.is_unfinished = !next.is_empty();
         on_node.storage.extend(existing?);
+        on_node.follow_containers();
         Ok(on_node)
     }
 
@@ -73,23 +82,31 @@ impl Compose<'_> {
             .judge(self.session.node(), &self.states(&containers).await.map_err(|error| self.fault(error))?))
     }
 
-    async fn states(&self, containers: &[Container]) -> Result<Vec<ProjectContainer>, Error> {
-        let details = async |id: &str| match self
-            .api
-            .get("describe a container", &format!("/containers/{id}/json"))
-            .await
-        {
-            Err(Error::Refused { status: 404, .. }) => Ok(serde_json::Value::Null),
+    /// Null if it is gone by now.
+    pub(super) async fn details(&self, id: &str) -> Result<Value, Error> {
+        match self.api.get("describe a container", &format!("/containers/{id}/json")).await {
+            Err(Error::Refused { status: 404, .. }) => Ok(Value::Null),
             answer => answer,
-        };
+        }
+    }
+
+    pub(super) async fn volumes(&self) -> Result<BTreeSet<String>, Error> {
+        let volumes = self.api.get("list the volumes", "/volumes").await?;
+        Ok(Volume::all(&volumes).map(|volume| volume.name().to_owned()).collect())
+    }
+
+    pub(super) async fn states(&self, containers: &[Container]) -> Result<Vec<ProjectContainer>, Error> {
         let mut states = Vec::new();
         for container in containers {
             let Some(mut own) = ProjectContainer::of(container).filter(|own| own.project == self.name) else {
                 continue;
             };
-            if let Some(owner) = container.network_owner() {
-                own.is_cut_off = ContainerFile(&details(&own.id).await?)
-                    .has_started_before(ContainerFile(&details(owner).await?));
+            if state::needs_details(container) {
+                let of_owner = match container.network_owner() {
+                    Some(owner) => Some(self.details(owner).await?),
+                    None => None,
+                };
+                state::complete(&mut own, &self.details(container.id()).await?, of_owner.as_ref());
             }
             states.push(own);
         }
@@ -97,14 +114,13 @@ impl Compose<'_> {
     }
 
     async fn read_engine(&self) -> Result<OnNode, Error> {
-        let volumes = self.api.get("list the volumes", "/volumes").await?;
         let containers = self.api.all_containers().await?;
         Ok(OnNode {
             states: self.states(&containers).await?,
             containers,
             images: self.api.stored_images().await?.iter().map(Stored::from).collect(),
             networks: self.api.objects("list the networks", "/networks").await?,
-            storage: Volume::all(&volumes).map(|volume| volume.name().to_owned()).collect(),
+            storage: self.volumes().await?,
             ..OnNode::default()
         })
     }
@@ -127,15 +143,18 @@ impl Compose<'_> {
         let (stack, _) = convert(&project, self.name);
         for (kind, objects) in [(ConfigKind::Config, &stack.configs), (ConfigKind::Secret, &stack.secrets)] {
             for object in objects {
-                let content = match &object.content {
+                let (content, of_file) = match &object.content {
                     Some(Content::File(path)) => {
-                        self.run(&format!("cat {} || true", shell_word(path.to_str()?))).await.ok()?
+                        let script =
+                            format!("stat -Lc '%a %u %g' {0} && cat {0} || true", shell_word(path.to_str()?));
+                        with_rights(&self.run(&script).await.ok()?)
                     }
-                    Some(Content::Text(text)) => text.clone().into_bytes(),
+                    Some(Content::Text(text)) => (text.clone().into_bytes(), None),
                     // The files of a node must not choose what this computer reads or runs.
                     Some(Content::Variable(_) | Content::Command(_) | Content::Driver) | None => continue,
                 };
-                document.set_content(kind, &object.name, &content);
+                Object { kind, name: &object.name, content: &content, of_file, source: Source::Node }
+                    .add_to(&mut document, None);
             }
         }
         let sums = BTreeSet::from_iter(sums.split_whitespace());
@@ -151,6 +170,17 @@ impl Compose<'_> {
         document.adopt(&kept);
         project.is_usable().then_some(document)
     }
+}
+
+/// Reads a line with the mode, the owner and the group of a file, and then its content.
+fn with_rights(printed: &[u8]) -> (Vec<u8>, Option<(u32, Option<Owner>)>) {
+    let mut parts = printed.splitn(2, |byte| *byte == b'\n');
+    let line = String::from_utf8_lossy(parts.next().unwrap_or_default());
+    let rights = || {
+        let [mode, uid, gid] = Vec::from_iter(line.split(' '))[..] else { return None };
+        Some((u32::from_str_radix(mode, 8).ok()?, Some((uid.parse().ok()?, gid.parse().ok()?))))
+    };
+    (parts.next().unwrap_or_default().to_vec(), rights())
 }
 
 /// Prints the merged files, and then the sums of their services. With `env_file`, only those of the merged text are right.

@@ -59,7 +59,7 @@ pub(super) fn of_engine() -> BTreeSet<String> {
 
 /// dpkg does not know that an engine needs these.
 fn serves_engine(name: &str) -> bool {
-    of_engine().contains(name) || BESIDES.contains(&name) || name == APPARMOR
+    of_engine().contains(name) || BESIDES.contains(&name) || name == APPARMOR || name.starts_with("docker-")
 }
 
 fn engine_fate(host: &Host, footprint: &footprint::Observed, unwanted: &BTreeSet<String>) -> EngineFate {

@@ -1,5 +1,6 @@
 //! The warnings about what stays on a purged host, each with its reason.
 
+use skep_agent::facts::projects::FOLDER;
 use skep_agent::resource::footprint::Purpose;
 use skep_base::words::list;
 
@@ -16,7 +17,19 @@ const REASONS: [(&[Purpose], &str); 4] = [
 ];
 
 pub(super) fn warnings(purge: &HostPurge<'_>) -> Vec<Finding> {
-    engine(purge).into_iter().chain(files(purge)).collect()
+    engine(purge).into_iter().chain(files(purge)).chain(projects(purge)).collect()
+}
+
+fn projects(purge: &HostPurge<'_>) -> Option<Finding> {
+    let node = &purge.node.name;
+    purge.host.facts.surroundings.projects.notes.first()?;
+    let message =
+        format!("{FOLDER} stays on {node}: it has the secrets and configs that its Compose projects bind");
+    Some(Finding::warning_of(
+        node,
+        message,
+        "`docker compose` works in each project's folder; delete both when you end a project",
+    ))
 }
 
 fn engine(purge: &HostPurge<'_>) -> Option<Finding> {

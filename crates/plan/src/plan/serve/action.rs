@@ -58,8 +58,10 @@ impl Rights {
     /// The same for one node. A compose file can do all that root can, so no login for projects could be a limited one.
     pub fn on(inventory: &Inventory, node: &NodeName) -> Option<Self> {
         inventory.node(node)?;
-        let deploys = inventory.serve.as_ref().is_some_and(|serve| serve.policy.repository.is_some());
-        if deploys && !inventory.projects_on(node).is_empty() { Some(Self::All) } else { Self::of(inventory) }
+        let policy = &inventory.serve.as_ref()?.policy;
+        let deploys =
+            |project: &&str| policy.repository.is_some() || crate::project_rules::names(policy, project);
+        if inventory.projects_on(node).iter().any(deploys) { Some(Self::All) } else { Self::of(inventory) }
     }
 
     /// The line in root's `authorized_keys` that gives them to a public key.

@@ -1,0 +1,118 @@
+//! `skep-agent project`: reads and writes the files of Compose projects, and takes their data to another node.
+
+pub mod compose_file;
+pub mod folder;
+pub mod log;
+pub mod placed;
+mod site;
+pub mod state;
+pub mod store;
+#[cfg(test)]
+mod tests;
+pub mod write;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use self::folder::Record;
+use self::store::Store;
+use self::write::FileChange;
+use crate::backup::carry;
+use crate::host::{Fault, Host};
+use crate::server::Streams;
+
+/// The input is a [`Request`] on one line. The output is its result.
+pub const COMMAND: &str = "project";
+
+/// Where a project lives on its node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Home {
+    /// Its name.
+    pub project: String,
+    /// The compose file that skep writes into its folder.
+    pub compose_file: PathBuf,
+}
+
+impl Home {
+    /// Its folder.
+    pub fn folder(&self) -> &Path {
+        self.compose_file.parent().unwrap_or(&self.compose_file)
+    }
+}
+
+/// What the controller wants. A text that stands first is the name of a project, unless it is that of a volume or folder.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Request {
+    /// Returns a [`folder::FolderState`] with these paths, each with the size of the user's version.
+    Read(Home, BTreeMap<PathBuf, u64>),
+    /// Returns the [`folder::SmallFiles`] at a path.
+    Fetch(Home, PathBuf),
+    /// Returns why Compose refuses this text of a compose file, if it does.
+    Check(String),
+    /// Writes files into the [`store`] of a project, in this order. Their contents are in Base64.
+    Save(String, Vec<(String, String)>),
+    /// Writes the compose file.
+    Publish(Home, String),
+    /// Changes files in the folder.
+    Change(Home, Vec<FileChange>),
+    /// Takes back those changes of a deployment.
+    Undo(Home),
+    /// Notes what the user's files are now.
+    Record(Home, Record),
+    /// Ends a deployment. Of the contents in the store, only these stay.
+    Finish(String, BTreeSet<String>),
+    /// Removes the store of a project, and its compose file.
+    Remove(String, Option<Home>),
+    /// Returns the [`placed::History`] of these files of the inventory.
+    Placed(Vec<Home>, BTreeSet<PathBuf>),
+    /// Notes that the user has seen these versions of such files, and wants those of the node.
+    KeepPlaced(BTreeMap<PathBuf, String>),
+    /// Fails unless these volumes and folders have room for so many bytes.
+    CheckRoom(Vec<(String, u64)>),
+    /// Prints an archive of a volume or folder, and no result.
+    Pack(String),
+    /// Unpacks the rest of the input beside a volume or folder.
+    Unpack(String),
+    /// Puts that in its place. A new volume gets these labels.
+    Arrive(String, BTreeMap<String, String>),
+    /// Sets a volume or folder aside that has moved.
+    Depart(String),
+}
+
+pub(crate) fn run() -> io::Result<()> {
+    let mut streams = Streams::take()?;
+    streams.hello()?;
+    let mut input = BufReader::new(streams.input);
+    let mut line = Vec::new();
+    input.read_until(b'\n', &mut line)?;
+    let host = &Host::real();
+    let store = |project| Store { host, project };
+    let answer = match &serde_json::from_slice(&line)? {
+        Request::Read(home, paths) => json(folder::read(host, home, paths)),
+        Request::Fetch(home, path) => json(folder::small_files(host, home, path)),
+        Request::Check(text) => json(compose_file::check(host, text)),
+        Request::Save(project, files) => json(store(project).save(files)),
+        Request::Publish(home, text) => json(compose_file::publish(host, home, text)),
+        Request::Change(home, changes) => json(write::apply(host, home, changes)),
+        Request::Undo(home) => json(write::undo(host, home)),
+        Request::Record(home, record) => json(record.write(host, home)),
+        Request::Finish(project, kept) => json(store(project).finish(kept)),
+        Request::Remove(project, home) => json(store(project).remove(home.as_ref())),
+        Request::Placed(homes, paths) => json(placed::history(host, homes, paths)),
+        Request::KeepPlaced(sums) => json(crate::resource::tree::note_written(host, sums)),
+        Request::CheckRoom(sizes) => json(carry::check_room(host, sizes)),
+        Request::Pack(name) => return carry::pack(host, name, streams.output),
+        Request::Unpack(name) => json(carry::unpack(host, name, &mut input)),
+        Request::Arrive(name, labels) => json(carry::arrive(host, name, labels)),
+        Request::Depart(name) => json(carry::depart(host, name)),
+    };
+    streams.output.write_all(&answer?)
+}
+
+fn json(result: Result<impl Serialize, Fault>) -> serde_json::Result<Vec<u8>> {
+    serde_json::to_vec(&result)
+}

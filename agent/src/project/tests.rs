@@ -1,0 +1,117 @@
+use std::fs;
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::compose_file::ComposeFile;
+use super::folder::{Found, Version};
+use super::store::content_name;
+use super::write::Replaces;
+use super::*;
+use crate::facts::projects::ProjectContainer;
+use crate::resource::file::sha256;
+
+struct Node {
+    host: Host,
+    home: Home,
+    _root: TempDir,
+}
+
+impl Node {
+    fn with(files: &[(&str, &str)]) -> Self {
+        let root = TempDir::new().unwrap();
+        let home = Home { project: "home".to_owned(), compose_file: "/srv/compose/home/compose.yaml".into() };
+        let node = Self { host: Host::at(root.path()), home, _root: root };
+        fs::create_dir_all(node.path("")).unwrap();
+        files.iter().for_each(|(name, text)| fs::write(node.path(name), text).unwrap());
+        node
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.host.path(self.home.folder().join(name))
+    }
+
+    fn text(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap_or_default()
+    }
+
+    /// Gives files the text `new`. Each has the text that the plan has seen, or `*`.
+    fn put(&self, files: &[(&str, &str)]) -> Result<(), Fault> {
+        let version = Version { sha256: sha256(b"new"), mode: 0o644, ..Version::default() };
+        Store { host: &self.host, project: "home" }.write(&content_name(&version.sha256), b"new")?;
+        let change = |(name, seen): &(&str, &str)| FileChange {
+            path: self.home.folder().join(name),
+            replaces: if *seen == "*" {
+                Replaces::Anything
+            } else {
+                Replaces::Version(sha256(seen.as_bytes()))
+            },
+            version: Some(version.clone()),
+            sets_rights: false,
+            usual_owner: None,
+        };
+        write::apply(&self.host, &self.home, &Vec::from_iter(files.iter().map(change)))
+    }
+}
+
+#[test]
+fn the_first_version_of_a_record_is_read() {
+    let record = include_str!("../../../tests/fixtures/project/record-v1.json");
+    let node = Node::with(&[(".skep-compose.json", record), ("conf", "one")]);
+    let found =
+        || folder::read(&node.host, &node.home, &BTreeMap::new()).map(|it| it.found.into_values().next());
+    assert_eq!(found(), Ok(Some(Found::File(sha256(b"one")))));
+    fs::write(node.path("conf-wal"), "a row").unwrap();
+    assert_eq!(found(), Ok(Some(Found::Other)));
+    fs::write(node.path(".skep-compose.json"), &record[..40]).unwrap();
+    assert!(found().is_err());
+}
+
+#[test]
+fn no_change_and_no_undo_overwrites_what_the_node_has_written() {
+    let node = Node::with(&[("a", "old"), ("b", "node")]);
+    assert!(node.put(&[("a", "old"), ("b", "old")]).is_err());
+    assert_eq!(node.text("a"), "old");
+    node.put(&[("a", "old"), ("b", "node"), ("c", "")]).unwrap();
+    node.put(&[("a", "new")]).unwrap();
+    fs::write(node.path("b"), "later").unwrap();
+    write::undo(&node.host, &node.home).unwrap();
+    assert_eq!(["a", "b", "c"].map(|name| node.text(name)), ["old", "later", ""]);
+}
+
+#[test]
+fn an_overwritten_database_loses_its_journal_and_no_link_is_followed() {
+    let node = Node::with(&[("db", "old"), ("db-wal", "a row"), ("../outside", "host")]);
+    node.put(&[("db", "*")]).unwrap();
+    assert_eq!(["db", "db-wal"].map(|name| node.text(name)), ["new", ""]);
+    std::os::unix::fs::symlink("..", node.path("link")).unwrap();
+    assert!(node.put(&[("link/outside", "*")]).is_err());
+    assert_eq!(node.text("../outside"), "host");
+}
+
+#[test]
+fn each_compose_file_of_the_user_is_kept() {
+    let node = Node::with(&[("compose.yaml", "own"), ("compose.override.yml", "more")]);
+    compose_file::publish(&node.host, &node.home, "first").unwrap();
+    assert_eq!(compose_file::read(&node.host, &node.home), Ok(ComposeFile::Written(sha256(b"first"))));
+    let edited = node.text("compose.yaml") + " and an edit";
+    fs::write(node.path("compose.yaml"), &edited).unwrap();
+    compose_file::remove(&node.host, &node.home).unwrap();
+    compose_file::publish(&node.host, &node.home, "second").unwrap();
+    let kept = ["compose.yaml.before-skep", "compose.override.yml.before-skep", "compose.yaml.before-skep.2"];
+    assert_eq!(kept.map(|name| node.text(name)), ["own", "more", &edited]);
+}
+
+#[test]
+fn only_a_failed_probe_makes_a_container_unhealthy() {
+    for (probes, end) in [
+        (json!([{"ExitCode": 0}]), "hours"),
+        (json!([{"ExitCode": 1}]), "(unhealthy)"),
+        (json!([]), "starting)"),
+    ] {
+        let mut container =
+            ProjectContainer { status: "Up 2 hours (unhealthy)".to_owned(), ..ProjectContainer::default() };
+        state::complete(&mut container, &json!({"State": {"Health": {"Log": probes}}}), None);
+        assert!(container.status.ends_with(end), "{}", container.status);
+    }
+}

@@ -1,0 +1,210 @@
+//! Changes the files in a project's folder. A journal has what was there before, until the deployment has ended.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::Home;
+use super::folder::{Found, JOURNALS, Owner, Version, find};
+use super::site::{self, Site, fault};
+use super::store::{JOURNAL, Store, content_name};
+use crate::host::folder::Missing;
+use crate::host::{Fault, Host, unix_ms};
+use crate::resource::file::sha256;
+
+/// The folder in a project's folder with the node's own versions that the user has overwritten.
+pub const REPLACED: &str = ".skep-replaced";
+
+/// What becomes of one path.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileChange {
+    /// The path.
+    pub path: PathBuf,
+    /// What it may replace.
+    pub replaces: Replaces,
+    /// None for a removal. The store has its content.
+    pub version: Option<Version>,
+    /// Whether a file that exists gets the mode and the owner of that version too.
+    pub sets_rights: bool,
+    /// The owner of a new file in a folder of root, if the user has chosen none.
+    pub usual_owner: Option<Owner>,
+}
+
+/// What a change may replace.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Replaces {
+    /// The path must be free.
+    Nothing,
+    /// What has this sum.
+    Version(String),
+    /// Whatever the node has. That stays in [`REPLACED`].
+    Anything,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    before: Option<Version>,
+    after: Option<String>,
+}
+
+type Journal = BTreeMap<PathBuf, Entry>;
+
+struct Writer<'a> {
+    host: &'a Host,
+    home: &'a Home,
+}
+
+pub(super) fn pending(host: &Host, home: &Home) -> Result<BTreeMap<PathBuf, Option<String>>, Fault> {
+    Ok(Writer { host, home }.journal()?.into_iter().map(|(path, entry)| (path, entry.after)).collect())
+}
+
+/// Changes nothing if one path is not as the plan has seen it.
+pub(super) fn apply(host: &Host, home: &Home, changes: &[FileChange]) -> Result<(), Fault> {
+    let writer = Writer { host, home };
+    let changes = with_journals_of_databases(changes);
+    let mut journal = writer.journal()?;
+    let replaced = home.folder().join(REPLACED).join((unix_ms() / 1000).to_string());
+    for change in &changes {
+        writer.check(change)?;
+        let before = writer.keep(change, &replaced)?;
+        let entry = journal.entry(change.path.clone()).or_insert(Entry { before, after: None });
+        entry.after = change.version.as_ref().map(|version| version.sha256.clone());
+    }
+    writer.store().write(JOURNAL, serde_json::json!(journal).to_string().as_bytes())?;
+    writer.write_all(&changes)
+}
+
+/// A file that the new version has changed since stays as it is.
+pub(super) fn undo(host: &Host, home: &Home) -> Result<(), Fault> {
+    let writer = Writer { host, home };
+    let mut changes = Vec::new();
+    for (path, Entry { before, after }) in writer.journal()? {
+        let replaces = after.map_or(Replaces::Nothing, Replaces::Version);
+        let change = FileChange { path, replaces, version: before, sets_rights: true, usual_owner: None };
+        if writer.is_as_expected(&change)? {
+            changes.push(change);
+        }
+    }
+    writer.write_all(&changes)
+}
+
+/// The journal of the node's database would spoil the user's.
+fn with_journals_of_databases(changes: &[FileChange]) -> Vec<FileChange> {
+    let mut all = BTreeMap::new();
+    for change in changes.iter().filter(|change| change.replaces == Replaces::Anything) {
+        for path in JOURNALS.map(|end| PathBuf::from(format!("{}{end}", change.path.display()))) {
+            all.insert(path.clone(), FileChange { path, version: None, ..change.clone() });
+        }
+    }
+    all.extend(changes.iter().map(|change| (change.path.clone(), change.clone())));
+    all.into_values().collect()
+}
+
+impl Writer<'_> {
+    fn store(&self) -> Store<'_> {
+        Store { host: self.host, project: &self.home.project }
+    }
+
+    fn journal(&self) -> Result<Journal, Fault> {
+        let path = self.store().path(JOURNAL);
+        let Some(text) = self.host.read(&path)? else { return Ok(Journal::new()) };
+        serde_json::from_slice(&text)
+            .map_err(|error| Fault::new(path.display(), error).help("remove that file"))
+    }
+
+    fn check(&self, change: &FileChange) -> Result<(), Fault> {
+        if self.is_as_expected(change)? {
+            return Ok(());
+        }
+        Err(Fault::new(
+            change.path.display(),
+            format!("the node has changed {} since the plan", change.path.display()),
+        ))
+    }
+
+    fn is_as_expected(&self, FileChange { path, replaces, version, .. }: &FileChange) -> Result<bool, Fault> {
+        let found = find(self.host, self.home, path, |_| true).map_err(fault(path))?;
+        let is_done = |found: &Found| version.as_ref().is_some_and(|version| found.has(&version.sha256));
+        Ok(found.is_none_or(|found| match replaces {
+            Replaces::Nothing => is_done(&found),
+            Replaces::Version(sha256) => found.has(sha256) || is_done(&found),
+            Replaces::Anything => true,
+        }))
+    }
+
+    /// Saves what a change replaces, and returns its version.
+    fn keep(
+        &self,
+        FileChange { path, replaces, .. }: &FileChange,
+        replaced: &Path,
+    ) -> Result<Option<Version>, Fault> {
+        let Some((site, there)) = Site::find(self.host, self.home, path).map_err(fault(path))? else {
+            return Ok(None);
+        };
+        let mut version = Version {
+            mode: there.mode() & 0o7777,
+            owner: Some((there.uid(), there.gid())),
+            ..Version::default()
+        };
+        if !there.is_dir() {
+            let content = site.content().map_err(fault(path))?;
+            version.sha256 = sha256(&content);
+            self.store().write(&content_name(&version.sha256), &content)?;
+            if *replaces == Replaces::Anything {
+                let name = path.strip_prefix(self.home.folder()).or(path.strip_prefix("/")).unwrap_or(path);
+                site::write(self.host, self.home, &replaced.join(name), &content)?;
+            }
+        }
+        Ok(Some(version))
+    }
+
+    /// The changes are sorted by path. What is in a folder goes before the folder, and comes after it.
+    fn write_all(&self, changes: &[FileChange]) -> Result<(), Fault> {
+        for FileChange { path, .. } in changes.iter().rev().filter(|change| change.version.is_none()) {
+            self.remove(path).map_err(fault(path))?;
+        }
+        for change in changes {
+            let Some(version) = &change.version else { continue };
+            let content =
+                if version.is_folder() { Vec::new() } else { self.store().content(version, &change.path)? };
+            self.put(change, version, &content).map_err(fault(&change.path))?;
+        }
+        Ok(())
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        let Some((Site { folder, name }, there)) = Site::find(self.host, self.home, path)? else {
+            return Ok(());
+        };
+        if there.is_dir() {
+            // A folder with other files stays.
+            let _ = folder.remove_folder(&name);
+            return Ok(());
+        }
+        folder.remove_file(&name)
+    }
+
+    fn put(&self, change: &FileChange, version: &Version, content: &[u8]) -> io::Result<()> {
+        let site = Site::open(self.host, self.home, &change.path, Missing::Create)?;
+        let mut there = site.folder.metadata(&site.name)?;
+        if there.take_if(|there| there.is_dir() != version.is_folder()).is_some() {
+            self.remove(&change.path)?;
+        }
+        let (mode, (uid, gid)) = match (there, site.owner_of_folder()?) {
+            (Some(old), _) if change.sets_rights => {
+                (version.mode, version.owner.unwrap_or((old.uid(), old.gid())))
+            }
+            (Some(old), _) => (old.mode() & 0o7777, (old.uid(), old.gid())),
+            (None, root @ (0, _)) => (version.mode, version.owner.or(change.usual_owner).unwrap_or(root)),
+            (None, user) => (version.mode, version.owner.unwrap_or(user)),
+        };
+        if version.is_folder() {
+            return site.folder.child(&site.name, Missing::Create)?.set_rights(mode, uid, gid);
+        }
+        site.folder.write(&site.name, content, mode, uid, gid)
+    }
+}

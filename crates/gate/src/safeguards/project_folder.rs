@@ -1,0 +1,171 @@
+//! Safeguards of a project's folder: no change of the node is lost, and no service starts without its files.
+
+use std::path::{Path, PathBuf};
+
+use skep_agent::backup::folders::{is_folder, rule_for};
+use skep_agent::project::compose_file::{ComposeFile, SET_ASIDE};
+use skep_agent::project::write::{REPLACED, Replaces};
+use skep_base::words::typed_word;
+use skep_plan::cluster::{DataRisk, Finding};
+use skep_stack::compose::{ProjectService, Storage};
+use skep_stack::plan::advice;
+use skep_stack::project::sync::{choices, some_of};
+use skep_stack::project::{Remembers, parts};
+use skep_volumes::ADD_BACKUP;
+
+use crate::Verdict;
+use crate::project::{ProjectChange, ProjectInput};
+
+pub(crate) const OF_FOLDERS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 7] = [
+    suits_compose,
+    overwrites_nothing,
+    names_differences,
+    keeps_compose_files,
+    names_unsent,
+    has_bound_files,
+    has_backups,
+];
+
+fn suits_compose(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    if let Some(objection) = &input.objection {
+        let message =
+            format!("Compose on {} refuses the files of {}: {objection}", change.node, change.shown.stack);
+        verdict.refusals.push(advice(message, "correct them"));
+    }
+}
+
+fn overwrites_nothing(change: &ProjectChange, _: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some(files) = change.rollout().map(|rollout| &rollout.files) else { return };
+    let node = &change.node;
+    if !files.conflicts.is_empty() {
+        let message = format!(
+            "both you and {node} have changed {}",
+            some_of(files.conflicts.iter().map(PathBuf::as_path))
+        );
+        verdict.refusals.push(advice(message, choices(&files.conflicts)));
+    }
+    let lost = Vec::from_iter(
+        files.changes.iter().filter(|it| it.replaces == Replaces::Anything).map(|it| &*it.path),
+    );
+    if !lost.is_empty() {
+        let message = format!("{node} loses its own changes of {}", some_of(lost));
+        let help = format!("its versions stay in {REPLACED} of the project's folder");
+        verdict.warnings.push(advice(message, help).risking(DataRisk::Replaced));
+    }
+}
+
+/// A service is meant to change what is in a writable folder, so only the first deployment names that.
+fn names_differences(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some(rollout) = change.rollout() else { return };
+    let binds =
+        Vec::from_iter(rollout.wanted.services().flat_map(parts::binds).filter(|bind| bind.is_writable));
+    let is_expected = |path: &Path| {
+        parts::is_below(path, &input.on_node.folder.record.roots)
+            && binds.iter().any(|bind| path.starts_with(&bind.path) && path != bind.path)
+    };
+    let kept =
+        Vec::from_iter(rollout.files.kept.iter().map(PathBuf::as_path).filter(|path| !is_expected(path)));
+    if !kept.is_empty() {
+        let message = format!("{} keeps its own version of {}", change.node, some_of(kept));
+        let help = "if that is right, copy it to your computer, or delete yours; `skep up --overwrite PATH` replaces it with yours";
+        verdict.warnings.push(advice(message, help));
+    }
+}
+
+fn keeps_compose_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some((rollout, home)) = change.rollout().and_then(|it| Some((it, it.wanted.home()?))) else { return };
+    let node = &change.node;
+    match &input.on_node.folder.compose_file {
+        ComposeFile::Users(paths) if rollout.publishes => {
+            let own = some_of(paths.iter().map(PathBuf::as_path));
+            let message = format!(
+                "on {node}, skep writes {}, and keeps {own} with the ending {SET_ASIDE}",
+                home.compose_file.display()
+            );
+            verdict.warnings.push(advice(message, "if a script or a unit names an old file, change it"));
+        }
+        ComposeFile::Edited(path) if !rollout.publishes => {
+            let help = format!(
+                "copy what you need of it into your files; then run `skep up --overwrite {}`",
+                typed_word(&path.to_string_lossy())
+            );
+            let finding = advice(
+                format!("{} was edited on {node}, so what runs may differ from your files", path.display()),
+                help,
+            );
+            let needs_it = !rollout.changed.is_empty() || !rollout.removed.is_empty();
+            if needs_it { &mut verdict.refusals } else { &mut verdict.warnings }.push(finding);
+        }
+        _ => {}
+    }
+}
+
+fn names_unsent(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some((rollout, home)) = change.rollout().and_then(|it| Some((it, it.wanted.home()?))) else { return };
+    let used = Vec::from_iter(rollout.wanted.services().flat_map(parts::roots));
+    for (path, why) in input.unsent.iter().filter(|(path, _)| used.contains(path)) {
+        let message = format!("skep does not send your files for {}, because {why}", path.display());
+        let is_usable = input.on_node.folder.found.contains_key(path) || home.folder().starts_with(path);
+        let help = format!("correct that; or copy them to {} yourself, and move yours away", change.node);
+        if is_usable { &mut verdict.warnings } else { &mut verdict.refusals }.push(advice(message, help));
+    }
+}
+
+/// An engine makes an empty folder in the place of a path that does not exist.
+fn has_bound_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some(rollout) = change.rollout() else { return };
+    let node = &change.node;
+    for service in change.starting() {
+        let absent = service
+            .storage()
+            .filter(|one| is_folder(&one.name) && !input.on_node.storage.contains(&one.name));
+        for Storage { name, is_writable, .. } in absent {
+            let is_explained = rollout.places(&name) || input.unsent.contains_key(Path::new(&name));
+            let is_needed = !is_writable && !is_written(change, &name) && !is_explained;
+            let help = if let Some((owner, disk)) = input.layout.missing_disk(&name, &node.0) {
+                format!("it belongs on the disk {} of {owner}", disk.display())
+            } else if is_needed && rollout.files.record.roots.contains(Path::new(&name)) {
+                "put it beside the compose file, or restore it from a backup".to_owned()
+            } else if is_needed {
+                format!("copy it to {node}, restore it from a backup, or place it with `files`")
+            } else {
+                continue;
+            };
+            let statement = format!("it binds {name}, which {node} lacks");
+            verdict.refusals.push(Finding::of_service(&service.name(), statement, help));
+        }
+    }
+}
+
+fn is_written(change: &ProjectChange, folder: &str) -> bool {
+    let mut all = change.starting().into_iter().flat_map(ProjectService::storage);
+    all.any(|one| one.is_writable && Path::new(folder).starts_with(&one.name))
+}
+
+/// Without any `backup`, only the deployment that brings a folder says so.
+fn has_backups(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some((rollout, home)) = change.rollout().and_then(|it| Some((it, it.wanted.home()?))) else { return };
+    let lacks_one = |name: &String| match &input.layout.caches {
+        Some(rules) => rule_for(rules, name).is_none(),
+        None => input.on_node.note.as_ref().is_none_or(|note| !note.storage.contains(name)),
+    };
+    let written = rollout.wanted.services().flat_map(ProjectService::storage).filter(|one| one.is_writable);
+    let mut folders =
+        Vec::from_iter(written.map(|one| one.name).filter(|name| is_folder(name) && lacks_one(name)));
+    folders
+        .retain(|name| input.layout.stays_behind(name) && !parts::is_below(name.as_ref(), &input.exported));
+    folders.sort();
+    folders.dedup();
+    let Some(first) = folders.first().map(Path::new) else { return };
+    let rule = if first.starts_with(home.folder()) { home.folder() } else { first }.display();
+    let help = if input.layout.has_backups() {
+        format!(
+            "under `backup.volumes`, write `{rule}: freeze` to copy a folder, or `{rule}: skip`; then run `skep up`"
+        )
+    } else {
+        ADD_BACKUP.to_owned()
+    };
+    let message =
+        format!("services write to folders without a backup: {}", some_of(folders.iter().map(Path::new)));
+    verdict.warnings.push(Finding::warning(message).remedy(help).risking(DataRisk::NoBackup));
+}

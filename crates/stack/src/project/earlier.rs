@@ -1,0 +1,79 @@
+//! What a version of a project takes from an earlier one.
+
+use std::path::Path;
+
+use serde_json::json;
+use skep_agent::facts::projects::FOLDER;
+use skep_docker::text;
+
+use super::parts::{self, is_below};
+use crate::compose::Document;
+use crate::compose::document::{OWN, entries};
+use crate::source::clean;
+use crate::units::split_command;
+
+/// Keeps what an older skep has made of the same files, so that no container restarts and no volume moves.
+pub fn carry_on(wanted: &mut Document, last: &mut Document) {
+    for before in last.services() {
+        for key in ["command", "entrypoint"] {
+            let written = wanted.service(before.key).and_then(|service| service.json[key].as_str());
+            if written.and_then(split_command).is_some_and(|words| json!(words) == before.json[key]) {
+                wanted.json["services"][before.key][key] = before.json[key].clone();
+            }
+        }
+    }
+    let store = Path::new(FOLDER).join(last.name());
+    for (key, volume) in entries(&last.json["volumes"].clone()) {
+        let path = clean(&store.join(text(&volume["driver_opts"]["device"])));
+        let is_in_store =
+            volume["driver"] == "local" && volume["driver_opts"]["o"] == "bind" && path.starts_with(FOLDER);
+        if is_in_store && wanted.json["volumes"][key]["name"] == volume["name"] {
+            last.json["volumes"][key]["driver_opts"]["device"] = json!(path);
+            wanted.json["volumes"][key]["driver_opts"]["device"] = json!(path);
+        }
+    }
+}
+
+/// A version that the node has had, as the start of a new deployment.
+pub fn again(version: &Document) -> Document {
+    let mut wanted = version.clone();
+    wanted.adopt(&[]);
+    wanted
+}
+
+/// The current version, in which these services are as they were before, with their files. Without keys, all are.
+pub fn taken_back(current: &Document, previous: &Document, keys: &[String]) -> Document {
+    let mut wanted = again(if keys.is_empty() { previous } else { current });
+    wanted.memory.compose_file.clone_from(&current.memory.compose_file);
+    for service in keys.iter().filter_map(|key| previous.service(key)) {
+        let key = service.key;
+        wanted.json["services"][key] = service.json.clone();
+        wanted.json[OWN]["images"][key] = service.written_image().into();
+        for section in ["networks", "volumes", "configs", "secrets"] {
+            for name in crate::config::names(&service.json[section]) {
+                wanted.json[section][name] = previous.json[section][name].clone();
+            }
+        }
+        let (own, old) = (&mut wanted.memory, &previous.memory);
+        own.image_ids.remove(key);
+        own.image_ids.extend(old.image_ids.get(key).map(|id| (key.to_owned(), id.clone())));
+        own.rights.extend(old.rights.clone().into_iter().filter(|(id, _)| id.split(' ').next() == Some(key)));
+        let roots =
+            Vec::from_iter(parts::roots(service).into_iter().filter(|root| old.files.roots.contains(root)));
+        own.files.files.retain(|path, _| !is_below(path, &roots));
+        own.files
+            .files
+            .extend(old.files.files.clone().into_iter().filter(|(path, _)| is_below(path, &roots)));
+        own.files.roots.extend(roots);
+    }
+    wanted
+}
+
+/// Whether the containers of two versions differ, so that a rollback from one to the other does something.
+pub fn runs_differently(one: &Document, other: &Document) -> bool {
+    let [own_sums, other_sums] =
+        [one, other].map(|it| Vec::from_iter(it.services().map(|service| (service.key, service.sum()))));
+    let mut images = one.memory.image_ids.iter();
+    own_sums != other_sums
+        || images.any(|(key, id)| other.memory.image_ids.get(key).is_some_and(|its| its != id))
+}

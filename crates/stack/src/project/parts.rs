@@ -1,0 +1,97 @@
+//! What a service of a project takes from its folder, and how it starts.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use skep_agent::facts::projects::FOLDER;
+use skep_agent::project::folder::Owner;
+use skep_docker::{items, text};
+
+use crate::compose::document::{entries, unescaped};
+use crate::compose::{Document, ProjectService};
+
+/// A path of the node that a service mounts.
+#[derive(Debug, Clone)]
+pub struct Bind {
+    /// The path.
+    pub path: PathBuf,
+    /// Whether the service may change it.
+    pub is_writable: bool,
+    /// Whether a volume binds it. The engine does not make such a folder.
+    pub is_volume: bool,
+}
+
+/// The paths that a service binds, also through a volume.
+pub fn binds(service: ProjectService<'_>) -> impl Iterator<Item = Bind> {
+    items(&service.json["volumes"]).filter_map(move |mount| {
+        let options = &service.declared("volumes", text(&mount["source"]))["driver_opts"];
+        let is_volume = text(&options["o"]).split(',').any(|option| option == "bind");
+        let path = unescaped(if is_volume { &options["device"] } else { &mount["source"] });
+        let is_writable = mount["read_only"] != true;
+        (is_volume || mount["type"] == "bind").then(|| Bind { path: path.into(), is_writable, is_volume })
+    })
+}
+
+/// The paths that its build reads.
+pub fn contexts(service: ProjectService<'_>) -> Vec<PathBuf> {
+    let build = &service.json["build"];
+    let Some(context) = build.get("context").map(unescaped).map(PathBuf::from) else { return Vec::new() };
+    let recipe = build.get("dockerfile").map(|name| crate::source::clean(&context.join(unescaped(name))));
+    let more = entries(&build["additional_contexts"]).map(|(_, path)| unescaped(path).into());
+    [context].into_iter().chain(recipe).chain(more).filter(|path| path.is_absolute()).collect()
+}
+
+/// Both of those.
+pub fn roots(service: ProjectService<'_>) -> Vec<PathBuf> {
+    binds(service).map(|bind| bind.path).chain(contexts(service)).collect()
+}
+
+/// Whether a path is one of these, or is in one.
+pub fn is_below<'r>(path: &Path, roots: impl IntoIterator<Item = &'r PathBuf>) -> bool {
+    roots.into_iter().any(|root| path.starts_with(root))
+}
+
+/// Whether its file mounts something other than an anonymous volume at this path.
+pub fn mounts_at(service: ProjectService<'_>, target: &str) -> bool {
+    let mut mounts = items(&service.json["volumes"]).filter(|mount| unescaped(&mount["target"]) == target);
+    mounts.any(|mount| mount["type"] != "volume" || !mount["source"].is_null())
+}
+
+/// The user as which it runs, if its file gives a number.
+pub fn user(service: ProjectService<'_>) -> Option<Owner> {
+    let variables = &service.json["environment"];
+    let (uid, gid) = match service.json["user"].as_str() {
+        Some(user) => user.split_once(':').unwrap_or((user, user)),
+        None => (variables["PUID"].as_str()?, text(&variables["PGID"])),
+    };
+    let uid = uid.parse().ok()?;
+    Some((uid, gid.parse().unwrap_or(uid)))
+}
+
+/// Whether another service waits for its end.
+pub fn must_end(service: ProjectService<'_>) -> bool {
+    let mut conditions =
+        service.document.services().map(|other| &other.json["depends_on"][service.key]["condition"]);
+    conditions.any(|condition| condition == "service_completed_successfully")
+}
+
+/// Its ports of the node, such as `53/udp`, each with its address if it has one.
+pub fn ports(service: ProjectService<'_>) -> impl Iterator<Item = (String, Option<&str>)> {
+    items(&service.json["ports"]).filter_map(|port| {
+        let address = port["host_ip"].as_str().filter(|address| !["0.0.0.0", "::"].contains(address));
+        Some((format!("{}/{}", unescaped(port.get("published")?), text(&port["protocol"])), address))
+    })
+}
+
+/// The name of a config or secret in the store of its project.
+pub fn stored_name<'p>(project: &str, path: &'p str) -> Option<&'p str> {
+    path.split_once(&format!("{FOLDER}/{project}/")).map(|(_, name)| name)
+}
+
+/// Those of all configs, secrets and seccomp profiles of a version.
+pub fn stored_names(document: &Document) -> BTreeSet<String> {
+    let objects = ["configs", "secrets"].into_iter().flat_map(|section| entries(&document.json[section]));
+    let profiles = document.services().flat_map(|service| items(&service.json["security_opt"]));
+    let paths = objects.map(|(_, object)| &object["file"]).chain(profiles);
+    paths.filter_map(|path| stored_name(document.name(), text(path))).map(str::to_owned).collect()
+}

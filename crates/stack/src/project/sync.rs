@@ -1,0 +1,268 @@
+//! Compares the user's files with those of the node and of the last deployment. The side that has changed a file wins.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use skep_agent::project::folder::{FolderState, Found, JOURNALS, Owner, Record, Version};
+use skep_agent::project::write::{FileChange, Replaces};
+use skep_agent::resource::file::sha256;
+use skep_base::words::{list, typed_word};
+
+use super::images::has_other_build;
+use super::local::{LocalFiles, Source};
+use super::parts::{self, is_below};
+use crate::compose::Document;
+
+/// So many paths are named in a message.
+const NAMED: usize = 3;
+
+/// The user's choices for files that both sides have changed. The paths are those of the node.
+#[derive(Debug, Clone, Default)]
+pub struct Winners {
+    /// The node's version stays.
+    pub keep: Vec<PathBuf>,
+    /// The user's version replaces it.
+    pub overwrite: Vec<PathBuf>,
+}
+
+/// What becomes of a file that the node has changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ruling {
+    /// It stays.
+    Keep,
+    /// It is replaced.
+    Overwrite,
+    /// The user has to choose.
+    Conflict,
+}
+
+/// What becomes of the files in a project's folder.
+#[derive(Debug, Clone, Default)]
+pub struct FilePlan {
+    /// What is written and removed.
+    pub changes: Vec<FileChange>,
+    /// The files that running containers may not have.
+    pub news: BTreeSet<PathBuf>,
+    /// The files that stay as the node has them, and differ from the user's.
+    pub kept: BTreeSet<PathBuf>,
+    /// The files that both sides have changed.
+    pub conflicts: BTreeSet<PathBuf>,
+    /// The record after the deployment.
+    pub record: Record,
+}
+
+/// The three sides.
+pub struct Sides<'a> {
+    /// The services that use the files.
+    pub wanted: &'a Document,
+    /// The user's files.
+    pub local: &'a LocalFiles,
+    /// The node's, with the record of the last deployment.
+    pub node: &'a FolderState,
+    /// The user's choices.
+    pub winners: &'a Winners,
+}
+
+impl Winners {
+    /// A folder stands only for the conflicts in it, so it never reaches a database that only the node has changed.
+    pub fn ruling(&self, path: &Path, user_has_changed_it: bool) -> Ruling {
+        let nearest = |paths: &[PathBuf]| paths.iter().filter(|own| path.starts_with(own)).max().cloned();
+        let keep = nearest(&self.keep);
+        let overwrite = nearest(&self.overwrite).filter(|own| user_has_changed_it || own == path);
+        if overwrite > keep {
+            Ruling::Overwrite
+        } else if keep.is_some() || !user_has_changed_it {
+            Ruling::Keep
+        } else {
+            Ruling::Conflict
+        }
+    }
+}
+
+/// Some of these paths, for a message.
+pub fn some_of<'p>(paths: impl IntoIterator<Item = &'p Path>) -> String {
+    let mut names = Vec::from_iter(paths.into_iter().map(|path| path.display().to_string()));
+    if names.len() > NAMED + 1 {
+        let more = names.split_off(NAMED).len();
+        names.push(format!("{more} more"));
+    }
+    list(&names)
+}
+
+/// The two commands that end these conflicts.
+pub fn choices(conflicts: &BTreeSet<PathBuf>) -> String {
+    let mut above = conflicts.iter().take(1).flat_map(|first| first.ancestors());
+    let shared = above.find(|top| conflicts.iter().all(|path| path.starts_with(top))).unwrap_or("/".as_ref());
+    let path = typed_word(&shared.to_string_lossy());
+    format!(
+        "`skep up --keep {path}` keeps the node's version; `skep up --overwrite {path}` replaces it with yours"
+    )
+}
+
+impl FilePlan {
+    /// The news below these paths.
+    pub fn news_in(&self, roots: &[PathBuf]) -> Vec<&Path> {
+        self.news.iter().map(PathBuf::as_path).filter(|path| is_below(path, roots)).collect()
+    }
+
+    /// Gives each service with news another revision, and the others their last one.
+    pub fn revise(&self, wanted: &mut Document, last: Option<&Document>) {
+        let mut revisions = BTreeMap::new();
+        for service in wanted.services() {
+            let roots = parts::roots(service);
+            let before = last.and_then(|last| last.service(service.key));
+            let mut revision = last.and_then(|last| last.memory.revisions.get(service.key)).cloned();
+            if !self.news_in(&roots).is_empty()
+                || before.is_some_and(|before| has_other_build(service, before))
+            {
+                let files =
+                    Vec::from_iter(self.record.files.iter().filter(|(path, _)| is_below(path, &roots)));
+                let all = serde_json::json!([revision, files, service.json["build"]]);
+                revision = Some(sha256(all.to_string().as_bytes())[..16].to_owned());
+            }
+            revisions.extend(revision.map(|revision| (service.key.to_owned(), revision)));
+        }
+        wanted.memory.revisions = revisions;
+        wanted.memory.files = self.record.clone();
+    }
+}
+
+impl Sides<'_> {
+    /// Makes the plan.
+    pub fn compare(&self) -> FilePlan {
+        let mut plan = FilePlan { record: self.record(), ..FilePlan::default() };
+        let earlier = self.node.record.files.keys().chain(self.node.pending.keys());
+        let paths = BTreeSet::from_iter(plan.record.files.keys().chain(earlier).cloned());
+        for path in paths {
+            if is_below(&path, &plan.record.roots) && self.knows_users_side(&path) {
+                self.compare_one(path, &mut plan);
+            }
+        }
+        plan
+    }
+
+    /// What this computer cannot know stays as it was recorded.
+    fn record(&self) -> Record {
+        let used = BTreeSet::from_iter(self.wanted.services().flat_map(parts::roots));
+        let mut record = self.node.record.clone();
+        record.roots = &(&record.roots | &self.local.record.roots) & &used;
+        record.files.retain(|path, _| !self.knows_users_side(path));
+        for (path, version) in &self.local.record.files {
+            let mut version = version.clone();
+            if let Some(last) =
+                self.node.record.files.get(path).filter(|_| self.local.source == Source::Commit)
+            {
+                let is_program = version.mode & 0o100 != 0;
+                version.owner = last.owner;
+                version.mode = match (is_program, last.mode & 0o100 != 0) {
+                    (true, false) => last.mode | (last.mode & 0o444) >> 2,
+                    (false, true) => last.mode & 0o666,
+                    _ => last.mode,
+                };
+            }
+            record.files.insert(path.clone(), version);
+        }
+        record.files.retain(|path, _| is_below(path, &record.roots));
+        record
+    }
+
+    /// A missing file was removed only if its bound folder is still there. A commit lacks what git does not track.
+    fn knows_users_side(&self, path: &Path) -> bool {
+        let Record { roots, files } = &self.local.record;
+        let is_untracked =
+            self.node.record.files.get(path).is_some_and(|last| last.is_untracked || last.is_folder());
+        let is_hidden = is_untracked && self.local.source == Source::Commit;
+        let present =
+            roots.iter().filter(|root| files.contains_key(*root) || self.local.source == Source::Node);
+        files.contains_key(path) || (is_below(path, present) && !is_hidden && !roots.contains(path))
+    }
+
+    fn compare_one(&self, path: PathBuf, plan: &mut FilePlan) {
+        let version = plan.record.files.get(&path).cloned();
+        let last = self.node.record.files.get(&path);
+        let wanted = version.as_ref().map(|version| &version.sha256);
+        let is_edited = self.is_known(&path) && wanted != last.map(|last| &last.sha256);
+        let sets_rights = version
+            .as_ref()
+            .zip(last)
+            .is_some_and(|(new, old)| (new.mode, new.owner) != (old.mode, old.owner));
+        let is_file = version.as_ref().or(last).is_none_or(|version| !version.is_folder());
+        let replaces = if self.node_has(&path, wanted) {
+            if is_file && (is_edited || self.node.pending.contains_key(&path)) {
+                plan.news.insert(path.clone());
+            }
+            let Some(sha256) = wanted.filter(|_| sets_rights) else { return };
+            Replaces::Version(sha256.clone())
+        } else if let Some(untouched) = self.untouched(&path, plan) {
+            untouched
+        } else if wanted.is_none() {
+            // A file that the user gives up is the node's alone.
+            return;
+        } else {
+            match self.winners.ruling(&path, is_edited) {
+                Ruling::Overwrite => Replaces::Anything,
+                Ruling::Conflict => return plan.conflicts.extend([path]),
+                Ruling::Keep => return plan.kept.extend(is_file.then_some(path)),
+            }
+        };
+        plan.news.extend(is_file.then(|| path.clone()));
+        let usual_owner = version.as_ref().and_then(|version| self.usual_owner(&path, version));
+        plan.changes.push(FileChange { path, replaces, version, sets_rights, usual_owner });
+    }
+
+    fn node_has(&self, path: &Path, sha256: Option<&String>) -> bool {
+        match (self.node.found.get(path), sha256) {
+            (Some(found), Some(sha256)) => found.has(sha256),
+            (found, sha256) => found.is_none() && sha256.is_none(),
+        }
+    }
+
+    /// Whether the record covers a path. If not, each difference counts as a change of the node.
+    fn is_known(&self, path: &Path) -> bool {
+        is_below(path, &self.node.record.roots)
+    }
+
+    /// What the node has at a path that it has not changed.
+    fn untouched(&self, path: &Path, plan: &FilePlan) -> Option<Replaces> {
+        let name = path.to_string_lossy();
+        let mut databases = JOURNALS.iter().filter_map(|end| name.strip_suffix(end)).map(Path::new);
+        if databases.any(|database| plan.kept.contains(database) || plan.conflicts.contains(database)) {
+            return None;
+        }
+        let last = self.node.record.files.get(path).map(|last| &last.sha256);
+        let skeps = self
+            .node
+            .pending
+            .get(path)
+            .map(Option::as_ref)
+            .into_iter()
+            .chain(self.is_known(path).then_some(last));
+        if let Some(sha256) = skeps.into_iter().find(|sha256| self.node_has(path, *sha256)) {
+            return Some(sha256.cloned().map_or(Replaces::Nothing, Replaces::Version));
+        }
+        // The engine makes an empty folder for each bound path that does not exist.
+        let is_unused = |root: &PathBuf| match self.node.found.get(root) {
+            None => true,
+            Some(Found::EmptyFolder) => !self.is_known(root) || root == path,
+            Some(_) => self.node.pending.contains_key(root),
+        };
+        let is_free = is_below(path, plan.record.roots.iter().filter(|root| is_unused(root)));
+        let is_only_built =
+            self.wanted.services().flat_map(parts::binds).all(|bind| !path.starts_with(bind.path));
+        match self.node.found.get(path) {
+            None if is_free || is_only_built => Some(Replaces::Nothing),
+            Some(Found::EmptyFolder) if is_free => Some(Replaces::Version(String::new())),
+            _ => None,
+        }
+    }
+
+    /// The service must be able to use a file as it could on the user's computer.
+    fn usual_owner(&self, path: &Path, version: &Version) -> Option<Owner> {
+        let is_private = version.mode & 0o004 == 0;
+        let needs_it = |bind: parts::Bind| path.starts_with(&bind.path) && (bind.is_writable || is_private);
+        let users =
+            Vec::from_iter(self.wanted.services().filter(|service| parts::binds(*service).any(needs_it)));
+        users.first()?;
+        users.into_iter().find_map(parts::user).or(self.local.source.owner())
+    }
+}

@@ -1,0 +1,59 @@
+//! Takes a project back to the version before its last change: its files, its settings and its images.
+
+use std::time::Duration;
+
+use skep_docker::SwarmSnapshot;
+use skep_exec::apply::stack::Manager;
+use skep_stack::compose::Document;
+use skep_stack::project::{Remembers, earlier, images};
+
+use super::select::{Selected, Selection};
+use super::target::Target;
+use crate::run::failure::Failure;
+use crate::run::stack::deploy::DeployMode;
+use crate::run::workflow::Workflow;
+
+/// The version before the last change of the chosen services. Fails if the node cannot run it any more.
+pub(crate) fn previous_version(selection: &Selection<'_>, selected: &Selected) -> Result<Document, Failure> {
+    let Selection { name, node, keys } = selection;
+    let Selected { on_node, deployed, .. } = selected;
+    // A deployment that was killed has not replaced the current version yet.
+    let previous = if on_node.is_unfinished { Some(deployed) } else { on_node.previous.as_ref() };
+    let previous = previous.filter(|previous| keys.iter().all(|key| previous.service(key).is_some()));
+    let previous = previous.ok_or_else(|| {
+        Failure::failed(format!("{node} has no previous version of {name}"))
+            .help("deploy its earlier files instead")
+    })?;
+    let mut wanted = earlier::taken_back(deployed, previous, keys);
+    for service in
+        wanted.clone().services().filter(|service| images::remembered(*service, &on_node.images).is_none())
+    {
+        let is_gone = wanted.memory_mut().image_ids.remove(service.key).is_some();
+        if is_gone && !images::is_exact(service.image()) && !images::has_build(service) {
+            let message = format!("the previous image of {} was removed from {node}", service.name());
+            return Err(Failure::failed(message).help("name that version in its `image`, and run `skep up`"));
+        }
+    }
+    Ok(wanted)
+}
+
+/// Shows the plan for that version, asks if there is a question, and deploys it. Returns whether the project runs.
+pub(crate) async fn deploy(
+    flow: &Workflow<'_>,
+    (manager, swarm): (&Manager, &SwarmSnapshot),
+    Selection { name, node, .. }: &Selection<'_>,
+    version: Document,
+    question: Option<&str>,
+    limit: Duration,
+) -> Result<bool, Failure> {
+    let connections = flow.connections();
+    let target = Target { connections, manager: Some(manager), swarm, name, node };
+    let (shown, work) = Box::pin(target.plan_version(version)).await?;
+    flow.run.show_stack(&shown);
+    match work {
+        Some(work) if question.is_none_or(|question| flow.may_go_on(question, shown.is_empty())) => {
+            Box::pin(work.carry_out(connections, manager, DeployMode { sends_logins: true, limit })).await
+        }
+        _ => Ok(false),
+    }
+}

@@ -1,0 +1,105 @@
+//! Carries out the deployment of a project.
+
+use skep_docker::Member;
+use skep_exec::apply::project::Compose;
+use skep_exec::apply::stack::Manager;
+use skep_exec::fleet::HostSession;
+use skep_exec::project::{carry, move_labels};
+use skep_gate::Allowed;
+use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE};
+use skep_stack::compose::{self, Note};
+
+use super::{executor, on_node};
+use crate::run::failure::Failure;
+use crate::run::image;
+use crate::run::image::transfer::Transfer;
+use crate::run::nodes::connections::Connections;
+use crate::run::options::Caller;
+use crate::run::stack::deploy::DeployMode;
+use crate::run::volume::before_update;
+
+/// What an allowed deployment needs.
+pub(crate) struct ProjectWork {
+    pub(super) change: Allowed<ProjectChange>,
+    pub(super) transfers: Vec<Transfer>,
+    /// Whether `skep serve` can back up the data first.
+    pub(crate) has_backups: bool,
+}
+
+impl ProjectWork {
+    /// Returns whether the project runs.
+    pub(crate) async fn carry_out(
+        &self,
+        connections: Connections<'_>,
+        manager: &Manager,
+        how: DeployMode,
+    ) -> Result<bool, Failure> {
+        let change = &self.change;
+        let pulled = image::pull::carry_out(connections, &self.transfers, how.sends_logins);
+        Box::pin(pulled).await.map_err(image::pull::before_any_change)?;
+        if connections.run.common.caller != Caller::User && self.has_backups {
+            before_update::back_up(&connections, &before_update::of_project(change)).await?;
+        }
+        on_node(connections, &change.node, async |session| {
+            executor(connections, session, change, how.limit).prepare().await
+        })
+        .await?;
+        Box::pin(self.fetch_data(connections, manager)).await?;
+        // From here on, the data of this node are the real ones.
+        if manager.api().members().await?.iter().any(|member| self.is_labelled_elsewhere(member)) {
+            self.label(manager, change.rollout().map(|rollout| Note::of(&rollout.wanted))).await?;
+        }
+        for old in change.shown.project.iter().flat_map(|project| &project.leaves) {
+            on_node(connections, old, async |session| {
+                executor(connections, session, change, how.limit).leave().await
+            })
+            .await?;
+        }
+        let done = on_node(connections, &change.node, async |session| {
+            executor(connections, session, change, how.limit).run().await
+        })
+        .await;
+        // After a failure, that is the last version.
+        let note = async |session: &HostSession| Compose::new(session, &change.shown.stack).note().await;
+        let labelled =
+            async { self.label(manager, on_node(connections, &change.node, note).await?).await }.await;
+        let runs = done?;
+        for (old, _) in change.rollout().iter().flat_map(|rollout| rollout.single_containers()) {
+            connections.run.note(&format!(
+                "the old container stays on {} as {}{SET_ASIDE}, stopped",
+                change.node, old.name
+            ));
+        }
+        labelled.map(|()| runs)
+    }
+
+    async fn fetch_data(&self, connections: Connections<'_>, manager: &Manager) -> Result<(), Failure> {
+        let node = &self.change.node;
+        let Some(Rollout { wanted, data: Some(data), .. }) = self.change.rollout() else { return Ok(()) };
+        let from_old = async |from: &HostSession| {
+            let progress = |text: &str| connections.run.note(text);
+            Ok(on_node(connections, node, async |to| carry(wanted, data, [from, to], &progress).await).await)
+        };
+        on_node(connections, &data.from, from_old).await??;
+        Ok(move_labels(manager, data, node).await?)
+    }
+
+    fn is_labelled_elsewhere(&self, member: &Member) -> bool {
+        member.name() != self.change.node.0
+            && member.labels().get(&compose::label_key(&self.change.shown.stack)).is_some()
+    }
+
+    /// Lets the swarm know what the node has. Other nodes lose their labels afterwards.
+    async fn label(&self, manager: &Manager, note: Option<Note>) -> Result<(), Failure> {
+        let ProjectChange { shown, node, .. } = &*self.change;
+        let mut members = manager.api().members().await?;
+        members.sort_by_key(|member| member.name() != node.0);
+        for member in members {
+            let wanted = if member.name() == node.0 { note.as_ref().map(Note::label) } else { None };
+            if member.labels().get(&compose::label_key(&shown.stack)) != wanted.as_deref() {
+                manager.label_project(&member, &shown.stack, wanted).await?;
+            }
+        }
+        Ok(())
+    }
+}
