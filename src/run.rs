@@ -18,6 +18,7 @@ pub(crate) mod inventory_change;
 pub(crate) mod nodes;
 pub(crate) mod options;
 pub(crate) mod stack;
+mod stack_files;
 pub(crate) mod stages;
 pub(crate) mod volume;
 pub(crate) mod workflow;

@@ -10,6 +10,7 @@ pub mod kernel_options;
 pub mod network;
 pub mod own_mounts;
 pub mod port_holders;
+pub mod project_state;
 pub mod projects;
 mod read;
 pub mod storage;

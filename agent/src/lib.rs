@@ -14,4 +14,5 @@ pub mod project;
 pub mod raft;
 pub mod resource;
 pub mod server;
+mod streams;
 pub mod wire;

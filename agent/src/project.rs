@@ -5,7 +5,6 @@ pub mod folder;
 pub mod log;
 pub mod placed;
 mod site;
-pub mod state;
 pub mod store;
 #[cfg(test)]
 mod tests;
@@ -21,8 +20,9 @@ use self::folder::Record;
 use self::store::Store;
 use self::write::FileChange;
 use crate::backup::carry;
+pub use crate::backup::carry::{PIECE, PIECES_AHEAD};
 use crate::host::{Fault, Host};
-use crate::server::Streams;
+use crate::streams::Streams;
 
 /// The input is a [`Request`] on one line. The output is its result.
 pub const COMMAND: &str = "project";
@@ -73,7 +73,9 @@ pub enum Request {
     KeepPlaced(BTreeMap<PathBuf, String>),
     /// Fails unless these volumes and folders have room for so many bytes.
     CheckRoom(Vec<(String, u64)>),
-    /// Prints an archive of a volume or folder, and no result.
+    /// Makes the folder with this owner, unless it exists.
+    MakeFolder(Home, folder::Owner),
+    /// Prints an archive of a volume or folder, and no result. Each further byte of the input asks for one [`PIECE`].
     Pack(String),
     /// Unpacks the rest of the input beside a volume or folder.
     Unpack(String),
@@ -105,7 +107,8 @@ pub(crate) fn run() -> io::Result<()> {
         Request::Placed(homes, paths) => json(placed::history(host, homes, paths)),
         Request::KeepPlaced(sums) => json(crate::resource::tree::note_written(host, sums)),
         Request::CheckRoom(sizes) => json(carry::check_room(host, sizes)),
-        Request::Pack(name) => return carry::pack(host, name, streams.output),
+        Request::MakeFolder(home, owner) => json(folder::make(host, home, *owner)),
+        Request::Pack(name) => return carry::pack(host, name, &mut input, streams.output),
         Request::Unpack(name) => json(carry::unpack(host, name, &mut input)),
         Request::Arrive(name, labels) => json(carry::arrive(host, name, labels)),
         Request::Depart(name) => json(carry::depart(host, name)),

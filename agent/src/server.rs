@@ -17,7 +17,6 @@ pub mod overlay;
 pub mod pull;
 mod reach;
 pub mod serve;
-mod streams;
 pub mod task_files;
 
 use std::ffi::OsString;
@@ -28,7 +27,7 @@ use std::process::ExitCode;
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::stat::{Mode, umask};
 
-pub use streams::Streams;
+pub use crate::streams::Streams;
 
 use crate::backup::{before_update, standby};
 use crate::host::Host;

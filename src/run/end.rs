@@ -42,7 +42,14 @@ impl Run<'_> {
         let names = names.chain(end.accounts.contains_key(&controller).then_some(&controller));
         let nodes: Vec<_> = names.map(|name| self.node_summary(name, end)).collect();
         let mut exit_code = end.code.unwrap_or_else(|| exit_code(&nodes, end));
-        let mut next = next_steps(&self.again(), &self.repeated_arguments(), exit_code, &nodes);
+        // A node that comes back may have old containers of a project, and a run with a limit leaves stacks out.
+        let has_projects = self.inventory.stacks.iter().any(|stack| stack.compose_on.is_some());
+        let needs_all = has_projects
+            && self.again() == Command::Up
+            && self.common.limit.is_empty()
+            && exit_code != exit::OK;
+        let named = if needs_all { &[] } else { &nodes[..] };
+        let mut next = next_steps(&self.again(), &self.repeated_arguments(), exit_code, named);
         if !differences.is_empty() {
             (self.sink)(Event::Verified { findings: differences });
             // All steps are done, so the same command would change nothing. Each difference names its own next step.

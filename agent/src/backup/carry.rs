@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
-use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
@@ -17,6 +16,10 @@ use super::swap::{Site, in_use, take_out_of_use};
 use super::{Presence, Settings, State, job, now};
 use crate::host::{Fault, Host};
 
+/// An archive is sent in pieces of so many bytes. The controller asks for each, because its SSH library never slows a sender down.
+pub const PIECE: u64 = 1 << 20;
+/// How many may be on their way.
+pub const PIECES_AHEAD: usize = 16;
 const WITH_ALL_RIGHTS: [&str; 4] = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
 
 /// Fails unless the disks of these volumes have room for so many bytes.
@@ -29,15 +32,23 @@ pub(crate) fn check_room(host: &Host, volumes: &[(String, u64)]) -> Result<(), F
     disks.values().try_for_each(|(folder, bytes)| files::check_room(folder, *bytes))
 }
 
-/// Becomes tar, which fails if it cannot read a file, or if one changes meanwhile.
-pub(crate) fn pack(host: &Host, name: &str, output: File) -> io::Result<()> {
+/// Fails if tar cannot read a file, or if one changes meanwhile.
+pub(crate) fn pack(host: &Host, name: &str, requests: &mut impl Read, mut output: File) -> io::Result<()> {
     let path = idle_path(host, name).map_err(|fault| io::Error::other(fault.to_string()))?;
     let path = path.ok_or(io::ErrorKind::NotFound)?.canonicalize()?;
     let mut tar = Command::new("tar");
     tar.args(["--create", "--file=-", "--sparse", "--exclude=.skep-old-*", "--exclude=.skep-new"])
         .args(WITH_ALL_RIGHTS);
     tar.current_dir(path.with_file_name("")).arg("--").args(path.file_name());
-    Err(tar.stdout(output).exec())
+    let mut child = tar.stdout(Stdio::piped()).spawn()?;
+    let mut archive = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+    loop {
+        requests.read_exact(&mut [0])?;
+        if io::copy(&mut (&mut archive).take(PIECE), &mut output)? < PIECE {
+            break;
+        }
+    }
+    if child.wait()?.success() { Ok(()) } else { Err(io::Error::other("tar has not read all files")) }
 }
 
 pub(crate) fn unpack(host: &Host, name: &str, archive: &mut impl Read) -> Result<(), Fault> {

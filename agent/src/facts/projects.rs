@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_docker::Container;
+use skep_docker::{Container, ContainerFile};
 
 use super::engine::ENGINE_ANSWER_LIMIT;
+use super::project_state;
 use super::read::names_in;
 use crate::host::{Host, http, text};
-use crate::project::state;
 
 /// Each project has a folder here, which only root can open.
 pub const FOLDER: &str = "/var/lib/skep-projects";
@@ -71,9 +71,13 @@ impl Projects {
         };
         for container in Container::all(&get("/containers/json?all=true")?) {
             let Some(mut own) = ProjectContainer::of(&container) else { continue };
-            if state::needs_details(&container) {
+            if project_state::needs_details(&container) {
                 match (details(&own.id), container.network_owner().map(details).transpose()) {
-                    (Ok(details), Ok(of_owner)) => state::complete(&mut own, &details, of_owner.as_ref()),
+                    (Ok(details), Ok(of_owner)) => project_state::complete(
+                        &mut own,
+                        ContainerFile(&details),
+                        of_owner.as_ref().map(ContainerFile),
+                    ),
                     // One container that hangs says nothing about the others.
                     (Err(cause), _) | (_, Err(cause)) => {
                         own.status = format!("its state is not known: {cause}")

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
@@ -81,6 +81,8 @@ pub struct FolderState {
     pub pending: BTreeMap<PathBuf, Option<String>>,
     /// What `docker compose` would read there.
     pub compose_file: ComposeFile,
+    /// None if the folder does not exist.
+    pub owner: Option<Owner>,
 }
 
 /// The mode and the content in Base64 of each file. None if they are too many or too large, or if one is a link.
@@ -145,7 +147,18 @@ pub(super) fn read(host: &Host, home: &Home, asked: &BTreeMap<PathBuf, u64>) -> 
             found.insert(path.clone(), there);
         }
     }
-    Ok(FolderState { record, found, pending, compose_file: compose_file::read(host, home)? })
+    let owner = fs::metadata(host.path(home.folder())).ok().map(|folder| (folder.uid(), folder.gid()));
+    Ok(FolderState { record, found, pending, compose_file: compose_file::read(host, home)?, owner })
+}
+
+pub(super) fn make(host: &Host, home: &Home, (user, group): Owner) -> Result<(), Fault> {
+    let path = host.path(home.folder());
+    if path.exists() {
+        return Ok(());
+    }
+    fs::create_dir_all(&path)
+        .and_then(|()| chown(&path, Some(user), Some(group)))
+        .map_err(fault(home.folder()))
 }
 
 /// Reads a file only if its size `may_be_known`.

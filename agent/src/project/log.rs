@@ -10,7 +10,7 @@ use super::compose_file::compose;
 use super::store::CURRENT;
 use crate::facts::projects::FOLDER;
 use crate::host::Host;
-use crate::server::Streams;
+use crate::streams::Streams;
 
 /// The limited login of `skep serve` has it too.
 pub const COMMAND: &str = "project-log";

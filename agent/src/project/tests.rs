@@ -111,7 +111,8 @@ fn only_a_failed_probe_makes_a_container_unhealthy() {
     ] {
         let mut container =
             ProjectContainer { status: "Up 2 hours (unhealthy)".to_owned(), ..ProjectContainer::default() };
-        state::complete(&mut container, &json!({"State": {"Health": {"Log": probes}}}), None);
+        let details = json!({"State": {"Health": {"Log": probes}}});
+        crate::facts::project_state::complete(&mut container, skep_docker::ContainerFile(&details), None);
         assert!(container.status.ends_with(end), "{}", container.status);
     }
 }

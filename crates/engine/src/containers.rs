@@ -22,6 +22,14 @@ impl Api {
         Ok(self.list("list the images", "/images/json").await?.iter().map(StoredImage::from).collect())
     }
 
+    /// All that the engine knows about a container. Null if it is gone by now.
+    pub async fn container_details(&self, id: &str) -> Result<Value, Error> {
+        match self.get("describe a container", &format!("/containers/{id}/json")).await {
+            Err(Error::Refused { status: 404, .. }) => Ok(Value::Null),
+            answer => answer,
+        }
+    }
+
     /// All containers, also those that have ended.
     pub async fn all_containers(&self) -> Result<Vec<Container>, Error> {
         let listed = self.list("list the containers", "/containers/json?all=1").await?;

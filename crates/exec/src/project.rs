@@ -89,6 +89,9 @@ pub async fn carry(
     let project = wanted.name();
     let sizes = data.moved.iter().map(|moved| (moved.name.clone(), moved.bytes)).collect();
     ask::<()>(to, &Request::CheckRoom(sizes)).await?;
+    if let Some((home, owner)) = wanted.home().zip(data.owner) {
+        ask::<()>(to, &Request::MakeFolder(home, owner)).await?;
+    }
     let old = Compose::new(from, project);
     let running = old.running().await?;
     let copy = async {

@@ -22,8 +22,8 @@ use skep_stack::project::local::compose_file;
 use skep_stack::project::parts::is_below;
 use skep_stack::project::sync::{Ruling, choices, some_of};
 
-use crate::run::stack::options::Sources;
-use crate::run::{Run, stack};
+use crate::run::Run;
+use crate::run::stack_files::{self, Sources};
 
 /// One entry of `files` on one node.
 struct Guard<'a> {
@@ -129,12 +129,11 @@ impl Guard<'_> {
     async fn written_paths(&self) -> Result<Vec<PathBuf>, Fault> {
         let of_stacks = self.run.written_paths.get_or_init(|| {
             let inventory = Some(self.run.inventory);
-            let request = |named: &Stack| {
-                stack::project::request(inventory, Some(&named.name), &Sources::default()).ok()
-            };
+            let request =
+                |named: &Stack| stack_files::request(inventory, Some(&named.name), &Sources::default()).ok();
             let requests = self.run.inventory.stacks.iter().filter_map(request);
             let services =
-                Vec::from_iter(requests.flat_map(|it| stack::project::converted(&it, inventory).1.services));
+                Vec::from_iter(requests.flat_map(|it| stack_files::converted(&it, inventory).1.services));
             services.iter().flat_map(|service| written_folders(service.spec())).map(PathBuf::from).collect()
         });
         let mut all = of_stacks.clone();

@@ -7,21 +7,7 @@ use clap::Args;
 use skep_exec::apply::stack::Resolve;
 
 use crate::run::options::seconds;
-
-/// Where a stack comes from.
-#[derive(Debug, Default, Args)]
-pub(crate) struct Sources {
-    /// A compose file, or `-` for standard input; if there are several, later ones win
-    /// [default: the files in the inventory, else compose.yaml in this folder]
-    #[arg(short, long = "compose-file", value_name = "FILE")]
-    pub(crate) compose_file: Vec<PathBuf>,
-    /// A file with variables, instead of `.env` next to the compose file
-    #[arg(long, value_name = "FILE")]
-    pub(crate) env_file: Vec<PathBuf>,
-    /// Also the services of this profile; `*` stands for all [default: COMPOSE_PROFILES]
-    #[arg(long, value_name = "NAME")]
-    pub(crate) profile: Vec<String>,
-}
+pub(crate) use crate::run::stack_files::Sources;
 
 /// What to compare with the swarm.
 #[derive(Debug, Args)]

@@ -1,64 +1,17 @@
 //! Reads the files of a stack, and reports errors in them.
 
-use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::path::PathBuf;
-
 use skep_inventory::Diagnostic;
 use skep_inventory::{Inventory, Severity};
-use skep_stack::compose::{self, bind_on_node};
-use skep_stack::convert::{Stack, convert};
-use skep_stack::load::{Project, Request, load_with};
-use skep_stack::placed::bind_placed;
-use skep_stack::{devices, jobs, volumes};
+use skep_stack::convert::Stack;
+use skep_stack::load::Project;
 use skep_view::report::{Cue, Printer};
 
 use crate::run::console::file_warnings;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::stack::options::Sources;
-use skep_exec::content;
-
-/// The files that skep looks for if the user names none. `docker compose` does the same.
-const DEFAULTS: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
-
-/// What to read for a stack: the files on the command line, else those in the inventory, else those of this folder.
-pub(crate) fn request(
-    inventory: Option<&Inventory>,
-    name: Option<&str>,
-    sources: &Sources,
-) -> Result<Request, Failure> {
-    if let Some((name, why)) = name.zip(name.and_then(odd_name)) {
-        return Err(Failure::usage(format!("`{name}` cannot be a stack's name: {why}")));
-    }
-    let mut stacks = inventory.into_iter().flat_map(|inventory| &inventory.stacks);
-    let named = stacks.find(|stack| Some(&*stack.name) == name && sources.compose_file.is_empty());
-    let mut environment = environment();
-    let key = inventory.and_then(|inventory| inventory.serve.as_ref()?.age_key.as_ref()?.to_str());
-    environment.extend(key.map(|path| (content::INVENTORY_KEY.to_owned(), path.to_owned())));
-    let folder = inventory.zip(name).and_then(|(inventory, name)| inventory.stack(name)?.folder.as_ref());
-    environment.extend(folder.map(|folder| ("PWD".to_owned(), folder.display().to_string())));
-    if !sources.profile.is_empty() {
-        environment.insert("COMPOSE_PROFILES".to_owned(), sources.profile.join(","));
-    }
-    Ok(Request {
-        name: name.map(str::to_owned),
-        files: named.map_or_else(|| compose_files(sources), |stack| Ok(stack.files.clone()))?,
-        env_files: named
-            .filter(|_| sources.env_file.is_empty())
-            .map_or(&sources.env_file, |stack| &stack.env_files)
-            .clone(),
-        environment,
-    })
-}
-
-/// The variables of this process that are text.
-fn environment() -> BTreeMap<String, String> {
-    let text =
-        |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
-    std::env::vars_os().filter_map(text).collect()
-}
+use crate::run::stack_files::Sources;
+pub(crate) use crate::run::stack_files::{converted, request, with_devices};
 
 /// Reads a stack's files, and prints what is wrong with them.
 pub(crate) fn read(
@@ -82,42 +35,6 @@ pub(super) fn add_warnings_to_plan(common: &Common, project: &Project) {
     }
 }
 
-/// The stack, and its project with all problems that need no host to be found.
-pub(crate) fn converted(request: &Request, inventory: Option<&Inventory>) -> (Project, Stack) {
-    with_devices(request, inventory, inventory)
-}
-
-/// The same with the devices of `hardware`.
-pub(crate) fn with_devices(
-    request: &Request,
-    inventory: Option<&Inventory>,
-    hardware: Option<&Inventory>,
-) -> (Project, Stack) {
-    let mut project = load_with(request, Some(content::decrypted));
-    volumes::prepare(&mut project, inventory);
-    let placed = inventory.map_or(&[][..], |inventory| &inventory.files);
-    let named = inventory.and_then(|inventory| inventory.stack(&project.name));
-    if let Some(named) = named {
-        bind_on_node(&mut project, named, placed);
-    }
-    if project.problems.iter().any(|problem| problem.severity == Severity::Error && !problem.of_swarm) {
-        return (project, Stack::default());
-    }
-    if named.is_some_and(|named| named.compose_on.is_some()) {
-        let stack = compose::check(&mut project);
-        return (project, stack);
-    }
-    let devices = devices::take(&mut project, hardware);
-    let (mut stack, problems) = convert(&project, &project.name);
-    project.problems.extend(problems);
-    project.problems.extend(devices::add(&mut stack, &devices));
-    if let Some(inventory) = inventory {
-        project.problems.extend(jobs::complete(&mut stack, inventory));
-    }
-    bind_placed(&mut stack, placed);
-    (project, stack)
-}
-
 /// Prints warnings, and ends with the errors if there are any.
 pub(crate) fn told(project: &Project, problems: &[&Diagnostic], printer: &Printer) -> Result<(), Failure> {
     let colour = printer.stderr().colour;
@@ -129,26 +46,4 @@ pub(crate) fn told(project: &Project, problems: &[&Diagnostic], printer: &Printe
     printer.note(&of(Severity::Warning));
     let errors = of(Severity::Error);
     if errors.is_empty() { Ok(()) } else { Err(Failure::told(exit::USAGE, errors)) }
-}
-
-fn compose_files(files: &Sources) -> Result<Vec<PathBuf>, Failure> {
-    if !files.compose_file.is_empty() {
-        return Ok(files.compose_file.clone());
-    }
-    let there = DEFAULTS.iter().map(PathBuf::from).find(|path| path.is_file());
-    there.map(|path| vec![path]).ok_or_else(|| {
-        Failure::usage("no compose file is named, and there is no `compose.yaml` here")
-            .help("name it with `-c FILE`")
-    })
-}
-
-fn odd_name(name: &str) -> Option<&'static str> {
-    let starts_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
-    let all_well = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-    match () {
-        () if name.is_empty() => Some("it is empty"),
-        () if !starts_well || !all_well => Some("use letters without accents, digits, `-` and `_`"),
-        () if name.len() > 50 => Some("it is longer than 50 characters"),
-        () => None,
-    }
 }

@@ -42,6 +42,7 @@ const OTHERS: &[(&str, &str)] = &[
     ("crates/plan/src/rules/pools.rs", "daemon.json"),
     ("crates/inventory/src/", "daemon.json, and the inventory's schema"),
     ("crates/stack/src/compose/", "a compose file"),
+    ("crates/stack/src/project/", "a compose file"),
     ("crates/stack/src/login.rs", "the user's config.json"),
     ("crates/exec/src/download/", "a registry's manifests"),
     ("crates/plan/src/plan/floating.rs", "the variables of a template"),

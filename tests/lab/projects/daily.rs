@@ -135,12 +135,18 @@ impl Home<'_> {
 
     fn move_away(&self) {
         self.retain("newest");
+        // More than the controller can keep for a receiver that is slow to begin.
+        self.bench.on(FIRST, &format!("head -c 150M /dev/zero >{FOLDER}/data/large; chown 1000 {FOLDER}"));
+        let slow = "printf '#!/bin/sh\\n[ $1 != --extract ] || sleep 10; exec /bin/tar \"$@\"' | install /dev/stdin /usr/local/bin/tar";
+        self.bench.on(SECOND, slow);
         let shown = self.shows(
             "sed -i 's/compose_on: n2/compose_on: n3/' inventory/cluster.yml; skep up",
             "./data from n2",
         );
         assert_eq!(shown.matches("[y/N]").count(), 1);
         self.answers(SECOND, "four", "newest");
+        let moved = format!("cd {FOLDER}; stat -c %u compose.yaml; stat -c %s data/large; rm data/large");
+        assert_eq!(self.bench.on(SECOND, &moved), "1000\n157286400\n");
         assert_eq!(self.bench.on(FIRST, "docker ps -aq"), "");
         self.run(&format!(
             "{PUSH} && skep serve now && skep plan --exit-code && skep volume backup && skep status"

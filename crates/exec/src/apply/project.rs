@@ -95,8 +95,8 @@ impl<'a> Compose<'a> {
     /// Makes new containers for these services, from the published form of the version in `file`. They keep the anonymous
     /// volumes of the old ones.
     async fn make(&self, home: &Home, file: &str, keys: &[String], heirs: &Heirs) -> Result<(), Fault> {
-        let compose = format!("networks={file}.networks; compose {}", compose_file(home));
-        let up = "up --no-start --no-deps --no-build --pull missing --force-recreate";
+        let compose = format!("networks={file}.networks; make_containers {}", compose_file(home));
+        let up = "up --no-start --no-build --pull missing --force-recreate";
         if !heirs.is_empty() {
             self.save([(HEIRS, with_anonymous(heirs))]).await?;
             self.for_services(&format!("{compose} --file {HEIRS} {up}"), keys).await?;

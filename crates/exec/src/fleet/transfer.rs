@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use skep_agent::host::{Fault, hex};
+use skep_agent::project::{PIECE, PIECES_AHEAD};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::failure::Bootstrap;
@@ -52,14 +53,22 @@ impl HostSession {
         let mut source = self.start_agent(arguments, own_text).await?;
         let mut sink = other.start_agent(arguments, other_text).await?;
         let mut output = tokio::io::BufReader::with_capacity(256 << 10, source.output);
-        let copied = tokio::io::copy_buf(&mut output, &mut sink.input).await;
-        let _ = tokio::join!(source.input.shutdown(), sink.input.shutdown());
+        let copy = async {
+            // The source may have ended, and its last pieces are still on their way.
+            let mut listens = source.input.write_all(&[0; PIECES_AHEAD]).await.is_ok();
+            while tokio::io::copy_buf(&mut (&mut output).take(PIECE), &mut sink.input).await? == PIECE {
+                listens = listens && source.input.write_all(&[0]).await.is_ok();
+            }
+            std::io::Result::Ok(())
+        };
+        let copied = copy.await;
+
         drop((source.input, sink.input));
         let mut printed = String::new();
         let _ = sink.output.take(1 << 20).read_to_string(&mut printed).await;
         other.success(other.end(sink.exit).await?)?;
         let sent = match copied {
-            Ok(_) => self.success(self.end(source.exit).await?),
+            Ok(()) => self.success(self.end(source.exit).await?),
             Err(error) => Err(Fault::new(self.node(), error)),
         };
         Ok((sent, printed))

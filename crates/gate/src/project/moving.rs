@@ -5,7 +5,7 @@ use std::path::Path;
 
 use skep_agent::backup::folders::{is_folder, overlap};
 use skep_agent::host::Fault;
-use skep_agent::project::folder::Record;
+use skep_agent::project::folder::{Owner, Record};
 use skep_agent::server::data::{Answer, Depth, Question};
 use skep_docker::{SwarmSnapshot, is_anonymous};
 use skep_inventory::model::{Inventory, NodeName};
@@ -28,6 +28,8 @@ pub struct DataMove {
     pub shared: Vec<String>,
     /// The record of the new folder once the data are there.
     pub record: Record,
+    /// Who has the old folder.
+    pub owner: Option<Owner>,
 }
 
 /// A volume or folder that moves.
@@ -108,6 +110,7 @@ impl Route<'_> {
             on_both: Vec::new(),
             shared: Vec::new(),
             record: Record::default(),
+            owner: self.old.folder.owner,
         };
         let own = Vec::from_iter(
             self.old.of_project(self.wanted.name()).into_values().flatten().map(|one| one.id()),

@@ -7,7 +7,7 @@ use skep_agent::project::compose_file::{ComposeFile, SET_ASIDE};
 use skep_agent::project::write::{REPLACED, Replaces};
 use skep_base::words::typed_word;
 use skep_plan::cluster::{DataRisk, Finding};
-use skep_stack::compose::{ProjectService, Storage};
+use skep_stack::compose::{self, ProjectService, Storage};
 use skep_stack::plan::advice;
 use skep_stack::project::sync::{choices, some_of};
 use skep_stack::project::{Remembers, parts};
@@ -16,11 +16,12 @@ use skep_volumes::ADD_BACKUP;
 use crate::Verdict;
 use crate::project::{ProjectChange, ProjectInput};
 
-pub(crate) const OF_FOLDERS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 7] = [
+pub(crate) const OF_FOLDERS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 8] = [
     suits_compose,
     overwrites_nothing,
     names_differences,
     keeps_compose_files,
+    names_lost_edits,
     names_unsent,
     has_bound_files,
     has_backups,
@@ -97,6 +98,29 @@ fn keeps_compose_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict
             if needs_it { &mut verdict.refusals } else { &mut verdict.warnings }.push(finding);
         }
         _ => {}
+    }
+}
+
+/// Only the data that a service writes keep it from starting after the loss of its node.
+fn names_lost_edits(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some(rollout) = change.rollout().filter(|it| it.data.is_none() && input.on_node.is_new_home) else {
+        return;
+    };
+    let Some(old) = compose::members(&change.shown.stack, input.swarm).pop() else { return };
+    let read = Vec::from_iter(
+        rollout
+            .files
+            .record
+            .roots
+            .iter()
+            .map(PathBuf::as_path)
+            .filter(|path| !is_written(change, &path.to_string_lossy())),
+    );
+    if !read.is_empty() {
+        let message =
+            format!("what was changed only on {} does not come along: {}", old.name(), some_of(read));
+        let help = "if there is such a change, `skep volume ls` shows the backups, and `skep volume get` fetches a file to your computer";
+        verdict.warnings.push(advice(message, help).risking(DataRisk::StayBehind));
     }
 }
 

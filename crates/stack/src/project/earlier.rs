@@ -4,9 +4,11 @@ use std::path::Path;
 
 use serde_json::json;
 use skep_agent::facts::projects::FOLDER;
+use skep_agent::project::write::Replaces;
 use skep_docker::text;
 
 use super::parts::{self, is_below};
+use super::sync::FilePlan;
 use crate::compose::Document;
 use crate::compose::document::{OWN, entries};
 use crate::source::clean;
@@ -67,6 +69,31 @@ pub fn taken_back(current: &Document, previous: &Document, keys: &[String]) -> D
         own.files.roots.extend(roots);
     }
     wanted
+}
+
+/// The version for the next rollback, once `current` runs with these files. It lacks the edits that the node has never had.
+pub fn previous(
+    current: &Document,
+    files: &FilePlan,
+    last: Option<&Document>,
+    before: Option<&Document>,
+) -> Option<Document> {
+    let overwritten = files.changes.iter().filter(|change| change.replaces == Replaces::Anything);
+    let of_node = Vec::from_iter(overwritten.map(|change| &change.path).chain(&files.kept));
+    let without_those = |version: &Document| {
+        let mut version = version.clone();
+        let now = current.memory.files.files.clone().into_iter();
+        version.memory.files.files.extend(now.filter(|(path, _)| of_node.contains(&path)));
+        version
+    };
+    let is_replaced = |last: &Document| {
+        let mut last = last.clone();
+        if !of_node.is_empty() && last.memory.files == current.memory.files {
+            last.memory.revisions.clone_from(&current.memory.revisions);
+        }
+        runs_differently(&last, current)
+    };
+    last.map(without_those).filter(is_replaced).or_else(|| before.map(without_those))
 }
 
 /// Whether the containers of two versions differ, so that a rollback from one to the other does something.

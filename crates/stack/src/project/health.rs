@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use skep_docker::{Labels, Port, SwarmSnapshot, items, text};
 use skep_plan::cluster::ClusterView;
 
@@ -46,7 +45,7 @@ impl Entrances {
         });
         // A range of ports must not fill the status.
         let ports = ports.take(20).collect();
-        Self { ports, routes: addresses::routes(Labels::of(&json!({"Labels": service.json["labels"]}))) }
+        Self { ports, routes: addresses::routes(Labels(&service.json["labels"])) }
     }
 }
 

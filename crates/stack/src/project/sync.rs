@@ -199,7 +199,8 @@ impl Sides<'_> {
             // A file that the user gives up is the node's alone.
             return;
         } else {
-            match self.winners.ruling(&path, is_edited) {
+            // A rollback has no choices, and leaves the node's changes alone.
+            match self.winners.ruling(&path, is_edited && self.local.source != Source::Node) {
                 Ruling::Overwrite => Replaces::Anything,
                 Ruling::Conflict => return plan.conflicts.extend([path]),
                 Ruling::Keep => return plan.kept.extend(is_file.then_some(path)),

@@ -222,3 +222,10 @@ fn a_slow_start_is_awaited_and_a_crash_is_not() {
     let database = |second| start("db", if second <= 100 { Pace::Starts } else { Pace::Well }, 0);
     assert_eq!(end(&|second| vec![database(second), start("web", Pace::Struggles, second)]), Some(130));
 }
+
+#[test]
+fn a_rollback_leaves_the_nodes_changes_alone() {
+    let earlier = LocalFiles { source: Source::Node, ..local("f=1 g=1") };
+    let plan = compare(&earlier, &node(Some("f=2 g=2"), "f=3 g=2"), &Winners::default());
+    assert_eq!(plan, "put g, keep f, restart");
+}

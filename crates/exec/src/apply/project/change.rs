@@ -178,14 +178,15 @@ impl<'a> ProjectExecutor<'a> {
         let compose = &self.compose;
         let mut current = rollout.wanted.clone();
         current.remember(&compose.containers().await?);
-        let replaced = rollout.last.as_ref().filter(|last| earlier::runs_differently(last, &current));
-        compose.save(replaced.map(|last| (PREVIOUS, last.text()))).await?;
+        let previous =
+            earlier::previous(&current, &rollout.files, rollout.last.as_ref(), rollout.previous.as_ref());
+        compose.save(previous.iter().map(|previous| (PREVIOUS, previous.text()))).await?;
         if rollout.publishes {
             compose.publish(home, &current, &[]).await?;
         }
         compose.ask(&Request::Record(home.clone(), rollout.files.record.clone())).await?;
         compose.save_version(CURRENT, &current).await?;
-        compose.finish(&current, replaced.or(rollout.previous.as_ref())).await
+        compose.finish(&current, previous.as_ref()).await
     }
 
     fn still_starting(&self, rollout: &Rollout, key: &str) -> Fault {

@@ -42,6 +42,30 @@ compose() (
     exit 1
 )
 
+# Runs an `up`, whose services follow `--`. With `--no-deps`, Compose 2.26 leaves `depends_on` out of a container's hash, and
+# the user's own `up` would make that container again. So that option is only used if it spares other containers.
+make_containers() {
+    if grep -q depends_on "$1" && [ "$(count_made without_needs "$@")" = "$(count_made compose "$@" || echo failed)" ]; then
+        compose "$@"
+    else
+        without_needs "$@"
+    fi
+}
+
+count_made() {
+    run=$1 file=$2
+    shift 2
+    "$run" "$file" --dry-run "$@" 2>/dev/null && grep -cE 'Container .* (Recreate|Creating|Starting|Stopping) *$' "$folder/output"
+}
+
+without_needs() {
+    for word; do
+        shift
+        if [ "$word" = -- ]; then set -- "$@" --no-deps --; else set -- "$@" "$word"; fi
+    done
+    compose "$@"
+}
+
 # Compose would notice the end of the connection only with its next line.
 while_connected() {
     trap '' PIPE

@@ -2,15 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use skep_agent::facts::project_state;
 use skep_agent::facts::projects::{NOTE, ProjectContainer};
 use skep_agent::host::Fault;
 use skep_agent::project::folder::Owner;
-use skep_agent::project::state;
 use skep_agent::project::store::{NEXT, PREVIOUS};
 use skep_agent::server::data::{Depth, Question};
 use skep_base::words::shell_word;
-use skep_docker::{COMPOSE_HASH, ConfigKind, Container, Volume};
+use skep_docker::{COMPOSE_HASH, ConfigKind, Container, ContainerFile, Volume};
 use skep_engine::Error;
 use skep_gate::project::OnNode;
 use skep_inventory::model::Placed;
@@ -82,14 +81,6 @@ impl Compose<'_> {
             .judge(self.session.node(), &self.states(&containers).await.map_err(|error| self.fault(error))?))
     }
 
-    /// Null if it is gone by now.
-    pub(super) async fn details(&self, id: &str) -> Result<Value, Error> {
-        match self.api.get("describe a container", &format!("/containers/{id}/json")).await {
-            Err(Error::Refused { status: 404, .. }) => Ok(Value::Null),
-            answer => answer,
-        }
-    }
-
     pub(super) async fn volumes(&self) -> Result<BTreeSet<String>, Error> {
         let volumes = self.api.get("list the volumes", "/volumes").await?;
         Ok(Volume::all(&volumes).map(|volume| volume.name().to_owned()).collect())
@@ -101,12 +92,16 @@ impl Compose<'_> {
             let Some(mut own) = ProjectContainer::of(container).filter(|own| own.project == self.name) else {
                 continue;
             };
-            if state::needs_details(container) {
+            if project_state::needs_details(container) {
                 let of_owner = match container.network_owner() {
-                    Some(owner) => Some(self.details(owner).await?),
+                    Some(owner) => Some(self.api.container_details(owner).await?),
                     None => None,
                 };
-                state::complete(&mut own, &self.details(container.id()).await?, of_owner.as_ref());
+                project_state::complete(
+                    &mut own,
+                    ContainerFile(&self.api.container_details(container.id()).await?),
+                    of_owner.as_ref().map(ContainerFile),
+                );
             }
             states.push(own);
         }

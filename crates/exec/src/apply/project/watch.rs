@@ -119,7 +119,11 @@ impl ProjectExecutor<'_> {
             let pace = pace(service, health.condition, &own, launch.fresh.contains(key));
             let mut restarts = 0;
             for container in own.iter().filter(|_| pace != Pace::Well) {
-                let details = compose.details(container.id()).await.map_err(|error| compose.fault(error))?;
+                let details = compose
+                    .api
+                    .container_details(container.id())
+                    .await
+                    .map_err(|error| compose.fault(error))?;
                 restarts += ContainerFile(&details).restarts();
             }
             let mut written = own.iter().flat_map(|one| one.mounts()).filter(|mount| mount.is_writable());

@@ -1,6 +1,5 @@
 //! What the container of a project does. The engine's list does not say all of that.
 
-use serde_json::Value;
 use skep_docker::{Activity, Container, ContainerFile};
 
 use crate::facts::projects::ProjectContainer;
@@ -12,9 +11,12 @@ pub fn needs_details(container: &Container) -> bool {
 }
 
 /// Adds the details of a container, and those of the container whose network it uses.
-pub fn complete(state: &mut ProjectContainer, details: &Value, of_owner: Option<&Value>) {
-    let details = ContainerFile(details);
-    state.is_cut_off = of_owner.is_some_and(|owner| details.has_started_before(ContainerFile(owner)));
+pub fn complete(
+    state: &mut ProjectContainer,
+    details: ContainerFile<'_>,
+    of_owner: Option<ContainerFile<'_>>,
+) {
+    state.is_cut_off = of_owner.is_some_and(|owner| details.has_started_before(owner));
     // The engine calls a container unhealthy from each freeze until its next probe.
     if let Some(running) = state.status.strip_suffix(" (unhealthy)") {
         match details.has_passed_its_last_probe() {
