@@ -10,8 +10,9 @@ pub(crate) mod carry;
 mod cause;
 mod copy;
 mod count;
+pub mod damage;
 mod disk;
-mod engine;
+pub(crate) mod engine;
 mod files;
 pub mod folders;
 mod freeze;
@@ -25,6 +26,7 @@ pub mod lost;
 mod mapped;
 mod names;
 pub mod new_folders;
+pub mod old_copies;
 mod onward;
 mod open;
 pub mod owner;
@@ -39,6 +41,7 @@ mod restic_output;
 mod restore;
 mod settings;
 mod shares;
+pub mod stand_in;
 pub mod standby;
 mod state;
 pub mod stored;
@@ -47,8 +50,10 @@ mod take_over;
 mod target;
 mod thinning;
 mod unbound;
+pub mod unreadable;
 mod upkeep;
 pub mod volume;
+mod without_engine;
 
 use std::process::ExitCode;
 
@@ -74,6 +79,8 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
         }
         ["relay", program, arguments @ ..] => relay::run(program, arguments),
         ["holder", words @ ..] => holder::run(host, words),
+        ["damaged"] => damage::run(host),
+        ["old-copies"] => old_copies::run(host),
         ["count"] => count::print(host),
         ["note"] => new_folders::run(host),
         ["held"] => lost::print_held(host),

@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::Installed;
 use crate::backup::peers::Holding;
 use crate::host::Host;
+use crate::host::failing::Failing;
 use crate::resource::tree;
 
 pub use clock::Clock;
@@ -102,14 +103,15 @@ impl Facts {
         let options = audit.map_or(&[][..], |wanted| &wanted.kernel_options);
         std::thread::scope(|scope| {
             let engine = scope.spawn(|| {
-                let (engine, projects) = engine_with_projects(host);
+                let hangs = engine::hangs(host);
+                let (engine, projects) = engine_with_projects(host, hangs);
                 let files = SwarmFiles::read(host, &engine);
                 let is_down = match &engine {
                     Engine::Running(running) => running.swarm.state == SwarmState::Error,
                     other => other.is_installed(),
                 };
                 let failure = is_down.then(|| engine::failure::Failure::read(host, files.data_directory()));
-                (files, engine, projects, failure.flatten())
+                (files, engine, projects, failure.flatten(), hangs)
             });
             // Only an audit may have to wait for the clock.
             let clock = audit.map(|_| scope.spawn(|| Clock::read(host, true)));
@@ -117,7 +119,7 @@ impl Facts {
                 (System::read(host), Kernel::read(host, options), network::read());
             let (storage, unmounted) = (storage::read(host), unmounted::read(host));
             let engine_setup = engine::Setup::read(host);
-            let surroundings = Surroundings {
+            let mut surroundings = Surroundings {
                 floating: floating::Floating::take(&mut network, host),
                 other_sources: network::other_sources(&network),
                 hardware: hardware::Hardware::read(host),
@@ -128,8 +130,11 @@ impl Facts {
                 Some(clock) => clock.join().expect("the clock's reader does not panic"),
                 None => Clock::read(host, false),
             };
-            let (swarm_files, engine, projects, failure) =
+            let (swarm_files, engine, projects, failure, hangs) =
                 engine.join().expect("the engine's reader does not panic");
+            if hangs {
+                surroundings.hardware.failing.get_or_insert(Failing::HungEngine);
+            }
             let kept_ports = engine.kept_ports(host);
             Self {
                 system,
@@ -167,8 +172,11 @@ impl Facts {
 }
 
 /// An engine that does not list the containers of its projects counts as silent. Otherwise, they would seem to be gone.
-fn engine_with_projects(host: &Host) -> (Engine, projects::Projects) {
+fn engine_with_projects(host: &Host, hangs: bool) -> (Engine, projects::Projects) {
     let noted = projects::Projects::read(host);
+    if hangs {
+        return (Engine::Silent { cause: "it hangs".to_owned() }, noted);
+    }
     match Engine::read(host) {
         running @ Engine::Running(_) => match noted.with_containers(host) {
             Ok(projects) => (running, projects),

@@ -61,6 +61,8 @@ pub enum Request {
     Change(Home, Vec<FileChange>),
     /// Takes back those changes of a deployment.
     Undo(Home),
+    /// Answers with [`write::Replaced`].
+    Replaced(Home),
     /// Notes what the user's files are now.
     Record(Home, Record),
     /// Ends a deployment. Of the contents in the store, only these stay.
@@ -73,6 +75,8 @@ pub enum Request {
     KeepPlaced(BTreeMap<PathBuf, String>),
     /// Fails unless these volumes and folders have room for so many bytes.
     CheckRoom(Vec<(String, u64)>),
+    /// Whether the system disk is failing.
+    Disk,
     /// Makes the folder with this owner, unless it exists.
     MakeFolder(Home, folder::Owner),
     /// Prints an archive of a volume or folder, and no result. Each further byte of the input asks for one [`PIECE`].
@@ -101,6 +105,7 @@ pub(crate) fn run() -> io::Result<()> {
         Request::Publish(home, text) => json(compose_file::publish(host, home, text)),
         Request::Change(home, changes) => json(write::apply(host, home, changes)),
         Request::Undo(home) => json(write::undo(host, home)),
+        Request::Replaced(home) => json(write::replaced(host, home)),
         Request::Record(home, record) => json(record.write(host, home)),
         Request::Finish(project, kept) => json(store(project).finish(kept)),
         Request::Remove(project, home) => json(store(project).remove(home.as_ref())),
@@ -108,6 +113,7 @@ pub(crate) fn run() -> io::Result<()> {
         Request::KeepPlaced(sums) => json(crate::resource::tree::note_written(host, sums)),
         Request::CheckRoom(sizes) => json(carry::check_room(host, sizes)),
         Request::MakeFolder(home, owner) => json(folder::make(host, home, *owner)),
+        Request::Disk => json(Ok(crate::host::failing::of_disks(host))),
         Request::Pack(name) => return carry::pack(host, name, &mut input, streams.output),
         Request::Unpack(name) => json(carry::unpack(host, name, &mut input)),
         Request::Arrive(name, labels) => json(carry::arrive(host, name, labels)),

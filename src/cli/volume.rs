@@ -98,6 +98,18 @@ pub(super) enum VolumeCommand {
         #[arg(long)]
         force: bool,
     },
+    /// Remove old copies and replaced files, or a volume that nothing uses; backups stay
+    #[command(
+        after_help = "Examples:\n  skep volume rm --old\n  skep volume rm --old web_db\n  skep volume rm web_db_check --limit n2"
+    )]
+    Rm {
+        /// The volumes, or single old copies
+        #[arg(required_unless_present = "old")]
+        volumes: Vec<String>,
+        /// Only old copies and replaced files: those of these volumes and folders, or of all
+        #[arg(long)]
+        old: bool,
+    },
     /// Move a volume to another node, together with its services and their other volumes
     #[command(after_help = "Example:\n  skep volume move web_db n3")]
     Move {
@@ -160,7 +172,7 @@ impl VolumeCommand {
         use VolumeCommand::*;
         match self {
             Ls { .. } | Get { .. } => Scope::ReadOnly,
-            Backup { .. } | Repair { .. } => Scope::Limited,
+            Backup { .. } | Repair { .. } | Rm { .. } => Scope::Limited,
             Restore(RestoreArgs { on: Some(node), .. }) => Scope::Named(vec![node.clone()]),
             Move { node, of: Some(source), .. } => Scope::Named(vec![source.clone(), node.clone()]),
             Restore(_) | Move { .. } | Use { .. } => Scope::AllNodes,
@@ -216,6 +228,7 @@ pub(super) async fn run(common: &Common, command: VolumeCommand) -> Result<u8, F
             volume::back_up(common, &volumes, if force { Purpose::Forced } else { Purpose::Usual }, check)
                 .await
         }
+        VolumeCommand::Rm { volumes, old } => volume::remove::run(common, &volumes, old).await,
         VolumeCommand::Restore(arguments) => restore(common, arguments).await,
         VolumeCommand::Move { volume, node, of, force } => {
             let words =

@@ -5,6 +5,7 @@ pub(crate) mod backups;
 pub(crate) mod before_update;
 pub(crate) mod catalog;
 pub(super) mod pins;
+pub(crate) mod remove;
 pub(crate) mod restore;
 pub(crate) mod standby;
 pub(crate) mod swarm_file;
@@ -14,12 +15,14 @@ pub(crate) mod take_over;
 use std::collections::BTreeSet;
 
 use skep_agent::backup::folders::is_folder;
+use skep_agent::backup::places::LAST_CHECK;
 use skep_agent::backup::{Purpose, Unrepairable};
 use skep_event::Command;
+use skep_exec::fleet::HostSession;
 use skep_inventory::did_you_mean;
 use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::cluster::Finding;
-use skep_plan::cluster::volume_backups::{failed_runs, shrunk};
+use skep_plan::cluster::volume_backups::{damaged, failed_runs, shrunk};
+use skep_plan::cluster::{Finding, Severity};
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, Plan, Step};
 use skep_volumes::choice::{self, Choice};
@@ -87,17 +90,42 @@ pub(crate) async fn back_up(
         {
             execute::steps(&mut flow, &plan).await;
             flow.findings.clone_from(&plan.problems);
-            warn_of_shrunk(&mut flow).await;
+            report_flaws(&mut flow).await;
+            report_checks(&flow, &plan).await;
         }
     }
     Ok(flow.end_for_all().await)
 }
 
-async fn warn_of_shrunk(flow: &mut Workflow<'_>) {
+/// Says how much each test has read.
+async fn report_checks(flow: &Workflow<'_>, plan: &Plan) {
+    let has_passed = |node: &NodeName| {
+        !flow.has_failed(node)
+            && plan
+                .steps()
+                .any(|(_, step)| step.node == *node && step.action == Action::Backup(BackupAction::Check))
+    };
+    let read = async |session: &HostSession| {
+        session.output_of(&format!("cat {LAST_CHECK}* && rm {LAST_CHECK}*"), 1 << 16).await
+    };
+    for (node, lines) in flow.connections().on_nodes(has_passed, read).await {
+        let lines = flow.connections().note(&node, "how much the test has read", lines);
+        lines.iter().for_each(|lines| flow.run.note(String::from_utf8_lossy(lines).trim()));
+    }
+}
+
+async fn report_flaws(flow: &mut Workflow<'_>) {
     flow.look_again().await;
     for (node, host) in &flow.fleet.hosts {
         let entries = host.facts.backup.iter().flat_map(|has| &has.state.volumes);
         entries.filter_map(|(name, entry)| shrunk(node, name, entry)).for_each(|it| flow.run.warn(&it));
+        // A new backup shares its data with the older ones.
+        let has = host
+            .facts
+            .backup
+            .iter()
+            .filter(|_| flow.accounts.get(node).is_some_and(|account| account.fault.is_none()));
+        flow.findings.extend(has.flat_map(|has| damaged(node, has)).map(|it| it.counted_as(Severity::Error)));
     }
 }
 

@@ -7,10 +7,12 @@ use super::freeze::{self, Freeze};
 use super::job::{self, Worker};
 use super::mapped::Flushed;
 use super::pace::Pace;
+use super::places::FREEZE_TAG;
 use super::restic::{LONG, Pass, Restic};
+use super::unreadable::Made;
 use super::upkeep::UNFINISHED;
 use super::volume::Volume;
-use super::{Snapshot, head_start, now};
+use super::{head_start, now};
 use crate::host::Fault;
 
 /// The start of a last pass. Its failures wait until restic has ended, whose snapshot must then be removed.
@@ -26,7 +28,7 @@ impl Worker<'_> {
         &self,
         group: &[&Volume],
         flushed: &Flushed<'_>,
-    ) -> Result<Option<Vec<Snapshot>>, Fault> {
+    ) -> Result<Option<Vec<Made>>, Fault> {
         let is_used = has_writers(&self.users_of(group)?);
         for volume in group {
             self.report(&format!("copying {}", volume.name));
@@ -40,6 +42,8 @@ impl Worker<'_> {
         }
         let begun = Instant::now();
         let limit = if is_used { Duration::from_secs(self.settings.longest_freeze) } else { LONG };
+        let moment = now();
+        let of_group = (group.len() > 1).then(|| format!("{FREEZE_TAG}{moment}"));
         let last_pass = |volume: &Volume, waits_for| {
             let restic = if is_used {
                 Restic { needed_room: Some(0), ..self.restic.clone() }
@@ -47,7 +51,8 @@ impl Worker<'_> {
                 self.restic_for(volume)
             };
             let left = limit.saturating_sub(begun.elapsed());
-            Restic { waits_for, ..restic }.backup_volume(volume, &self.tags(volume), Pass::AtRest, left)
+            let tags = Vec::from_iter(self.tags(volume).into_iter().chain(of_group.clone()));
+            Restic { waits_for, ..restic }.backup_volume(volume, &tags, Pass::AtRest, left)
         };
         let (frozen, first) = if is_used && self.is_frequent(group) {
             let pipe = job::file(self.host, self.id, "pipe");
@@ -72,11 +77,14 @@ impl Worker<'_> {
             self.note_freeze(group, &mut snapshots, length);
         }
         if copied.is_ok() && was_at_rest == Ok(true) {
+            // With one time, they are thinned out together.
+            let end = now();
+            snapshots.iter_mut().for_each(|made| made.snapshot.time = end);
             return Ok(Some(snapshots));
         }
         // A part of a group is not a backup either.
         if !snapshots.is_empty() {
-            self.restic.forget(&Vec::from_iter(snapshots.into_iter().map(|made| made.id)))?;
+            self.restic.forget(&Vec::from_iter(snapshots.into_iter().map(|made| made.snapshot.id)))?;
         }
         let was_at_rest = was_at_rest?;
         if is_overdue {
@@ -105,10 +113,10 @@ impl Worker<'_> {
         Frozen { since, freeze, users }
     }
 
-    fn note_freeze(&self, group: &[&Volume], snapshots: &mut [Snapshot], length: Duration) {
+    fn note_freeze(&self, group: &[&Volume], snapshots: &mut [Made], length: Duration) {
         let milliseconds = length.as_millis() as u64;
         self.report(&format!("its containers were frozen for {milliseconds} ms"));
-        snapshots.iter_mut().for_each(|made| made.frozen = milliseconds);
+        snapshots.iter_mut().for_each(|made| made.snapshot.frozen = milliseconds);
         for volume in group.iter().filter(|volume| self.settings.interval(&volume.name).is_some()) {
             let mut pace = Pace::read(self.host, &volume.name);
             pace.add_freeze(milliseconds, now());

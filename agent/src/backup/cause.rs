@@ -56,7 +56,10 @@ impl Cause {
 
     fn help(self) -> &'static str {
         match self {
-            Self::Password => "`backup.password` must be the password of this repository",
+            Self::Password => {
+                "`backup.password` must be the password of this repository; nodes keep the last one that has worked in \
+                 /etc/skep/backup/password; to change it, run `restic key passwd` for each repository first"
+            }
             Self::Full => "check that the target and the node's own disk have room",
             Self::Memory => "restic needs some 250 MB; stop a service for this, or add swap",
             Self::Locked => "a lock of a killed run ends after 30 minutes",

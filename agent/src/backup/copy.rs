@@ -9,6 +9,7 @@ use super::mapped::Flushed;
 use super::places::{COPY_TAG, GENERATION_TAG, IMAGE_TAG, UPDATE_TAG, volume_tag};
 use super::restic::{LONG, Pass, Restic};
 use super::unbound::Paths;
+use super::unreadable::Made;
 use super::volume::{SHARE, Volume, VolumeKind, groups};
 use super::{Job, Mode, Presence, Purpose, Snapshot, disk, now};
 use crate::host::{Fault, mounts, text};
@@ -43,6 +44,7 @@ impl Worker<'_> {
         if now() < EARLIEST {
             return Err(Fault::new("the clock", "it is not set").help("`skep audit` shows why"));
         }
+        self.choose_holder()?;
         self.open()?;
         let volumes = self.volumes()?;
         let names = &if purpose == Purpose::Usual { with_all_below(names, &volumes) } else { names.to_vec() };
@@ -88,10 +90,11 @@ impl Worker<'_> {
                 }
             });
             match group.first().map_or(Ok(Vec::new()), |first| self.copy(&group, purpose(first))) {
-                Ok(snapshots) => group
-                    .iter()
-                    .zip(snapshots)
-                    .for_each(|(volume, made)| self.succeed(volume, made, purpose(volume))),
+                Ok(snapshots) => {
+                    for (volume, made) in group.iter().zip(snapshots) {
+                        failures.extend(self.add(volume, made, purpose(volume)));
+                    }
+                }
                 Err(fault) => failures.extend(group.iter().map(|volume| self.fail(volume, fault.clone()))),
             }
             self.state.write(self.host)?;
@@ -217,7 +220,7 @@ impl Worker<'_> {
     }
 
     /// Makes a snapshot of each volume of a group.
-    fn copy(&mut self, group: &[&Volume], purpose: Purpose) -> Result<Vec<Snapshot>, Fault> {
+    fn copy(&mut self, group: &[&Volume], purpose: Purpose) -> Result<Vec<Made>, Fault> {
         if let Some(copies) = self.copy_onward(group) {
             return Ok(copies);
         }
@@ -234,7 +237,9 @@ impl Worker<'_> {
         // Their pages may still be unwritten, so the next backup cannot trust their times either.
         flushed.mark_written();
         let mut snapshots = copied?;
-        for made in &mut snapshots {
+        snapshots.iter_mut().try_for_each(|made| self.restic.mark(made))?;
+        for Made { snapshot: made, .. } in &mut snapshots {
+            made.node.clone_from(&self.restic.stand_in);
             made.flushed = flushed.time;
             made.is_frequent = *self.job == Job::Frequent;
             if let Job::BeforeUpdate(service, image, _) = self.job {
@@ -252,7 +257,7 @@ impl Worker<'_> {
         Restic { needed_room: Some(bytes), ..self.restic.clone() }
     }
 
-    fn copy_files(&self, group: &[&Volume], flushed: &Flushed<'_>) -> Result<Vec<Snapshot>, Fault> {
+    fn copy_files(&self, group: &[&Volume], flushed: &Flushed<'_>) -> Result<Vec<Made>, Fault> {
         let first = group[0];
         let mode = self.settings.mode(&first.name);
         let has_nothing_to_freeze =
@@ -301,12 +306,32 @@ impl Worker<'_> {
         }
     }
 
+    /// Notes a new backup. Returns a fault if it lacks files, unless the user has agreed to that.
+    fn add(&mut self, volume: &Volume, made: Made, purpose: Purpose) -> Option<Fault> {
+        let name = &volume.name;
+        let failure = made.failure();
+        // Then the plan of the move has named these files.
+        let is_known = purpose == Purpose::Move && self.state.entry(name).failure == failure;
+        if self.restic.target == 0 && failure.is_none() && self.restic.stand_in.is_none() {
+            self.progress.at_first_target.add_backup(name, made.snapshot.clone(), None);
+        }
+        self.succeed(volume, made.snapshot, purpose);
+        self.state.entry(name).failure.clone_from(&failure);
+
+        let cause = format!("its backup has all but these files, which cannot be read: {}", failure?.cause);
+        let help = match purpose {
+            Purpose::Move => "run the same command again to move it without them; its older backups stay",
+            _ => "its disk may be failing, and its older backups stay; `skep status` names the way",
+        };
+        let fault = Fault::new(name, cause).help(help);
+        self.report(&fault.to_string());
+        (!is_known && purpose != Purpose::Forced).then_some(fault)
+    }
+
     fn succeed(&mut self, volume: &Volume, snapshot: Snapshot, purpose: Purpose) {
         self.report(&format!("{}: snapshot {}", volume.name, snapshot.id.get(..8).unwrap_or_default()));
         let snapshot = Snapshot { disk: Some(disk_use(&volume.path, volume.left_out())), ..snapshot };
-        if self.restic.target == 0 {
-            self.progress.at_first_target.add_backup(&volume.name, snapshot.clone(), None);
-        }
+
         let is_skipped = self.settings.mode(&volume.name).is_skipped();
         let entry = self.state.entry(&volume.name);
         // A folder is smaller once a service binds a part of it.

@@ -10,8 +10,10 @@ use skep_wait::Wait;
 
 use super::files::remove_all;
 use super::volume::Volume;
+use super::without_engine;
+use crate::host::failing::takes_writes;
 use crate::host::http::{self, SOCKET};
-use crate::host::{Fault, Host, last_lines};
+use crate::host::{Fault, Host, engine_data, last_lines};
 use crate::mask::masked_output;
 
 const QUICK: Duration = Duration::from_secs(4);
@@ -21,20 +23,37 @@ const LONG: Duration = Duration::from_secs(6 * 3600);
 
 /// The engine of this node.
 #[derive(Clone, Copy)]
-pub(super) struct LocalEngine<'h>(pub(super) &'h Host);
+pub(crate) struct LocalEngine<'h>(pub(crate) &'h Host);
 
 impl LocalEngine<'_> {
-    pub(super) fn volumes(self) -> Result<Vec<Volume>, Fault> {
-        Ok(Volume::all(&self.get("/volumes")?, &self.get("/containers/json?all=true")?))
+    pub(crate) fn volumes(self) -> Result<Vec<Volume>, Fault> {
+        let volumes =
+            if takes_writes(self.0) { self.get("/volumes") } else { without_engine::volumes(self.0) };
+        Ok(Volume::all(&volumes?, &self.containers()?))
+    }
+
+    /// The list of all containers.
+    pub(crate) fn containers(self) -> Result<Value, Fault> {
+        if takes_writes(self.0) {
+            self.get("/containers/json?all=true")
+        } else {
+            without_engine::containers(self.0)
+        }
     }
 
     /// The folder that has all local volumes.
     pub(super) fn folder(self) -> Result<PathBuf, Fault> {
+        if !takes_writes(self.0) {
+            return Ok(engine_data::root(self.0).join("volumes"));
+        }
         Ok(PathBuf::from(Info(&self.get("/info")?).root()).join("volumes"))
     }
 
     /// The nodes of the swarm. Fails unless this is a manager with a leader.
     pub(super) fn members(self) -> Result<Vec<Member>, Fault> {
+        if !takes_writes(self.0) {
+            return Err(fault("its disk takes no files".to_owned()));
+        }
         Ok(Member::all(&self.get("/nodes")?).collect())
     }
 
@@ -88,12 +107,15 @@ impl LocalEngine<'_> {
 
     /// `verb` is `pause` or `unpause`.
     pub(super) fn turn(self, verb: &str, container: &str) -> Result<(), Fault> {
+        if !takes_writes(self.0) {
+            return without_engine::turn(self.0, verb, container);
+        }
         self.send(&format!("POST /containers/{container}/{verb}"), "", LIMIT).map(drop)
     }
 
     /// The IDs of all frozen containers.
     pub(super) fn paused(self) -> Result<Vec<String>, Fault> {
-        let containers = self.get("/containers/json")?;
+        let containers = self.containers()?;
         Ok(Container::all(&containers).filter(|one| one.is_paused()).map(|one| one.id().to_owned()).collect())
     }
 

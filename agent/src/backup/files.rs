@@ -113,7 +113,7 @@ pub(super) fn check_room(folder: &Path, bytes: u64) -> Result<(), Fault> {
     }
     let cause = format!("{} MiB are free, but {} MiB are needed", free >> 20, needed >> 20);
     Err(Fault::new(format!("the disk of {}", folder.display()), cause)
-        .help("make room; `skep volume ls` lists old copies"))
+        .help("make room; `skep volume rm --old` offers old copies"))
 }
 
 /// Removes a folder with all that is in it. Does nothing if there is none.

@@ -14,15 +14,15 @@ use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use skep_wait::Wait;
 
-use super::Snapshot;
+use super::unreadable::Made;
 use crate::host::Fault;
 
 /// Runs `copy`, which reads `pipe`. Calls `freeze` while it waits there, or after it has failed.
 pub(super) fn run<F>(
     pipe: &Path,
-    copy: impl FnOnce() -> Result<Snapshot, Fault> + Send,
+    copy: impl FnOnce() -> Result<Made, Fault> + Send,
     freeze: impl FnOnce() -> F,
-) -> Result<(F, Result<Snapshot, Fault>), Fault> {
+) -> Result<(F, Result<Made, Fault>), Fault> {
     let _ = fs::remove_file(pipe);
     mkfifo(pipe, Mode::S_IRWXU).map_err(|error| Fault::new(pipe.display(), error))?;
     thread::scope(|scope| {

@@ -1,7 +1,7 @@
 //! Moves the repositories that a node holds: to another folder, or from another holder. Each step may be killed and repeated.
 
 mod adopt;
-mod old_holder;
+pub(super) mod old_holder;
 mod relocate;
 
 use std::io;

@@ -102,6 +102,8 @@ pub(super) struct Worker<'h> {
     pub(super) host: &'h Host,
     pub(super) engine: LocalEngine<'h>,
     pub(super) restic: &'h Restic<'h>,
+    /// What takes its place if the holder is away.
+    pub(super) stand_ins: &'h [Restic<'h>],
     pub(super) settings: &'h Settings,
     pub(super) id: &'h str,
     pub(super) state: State,
@@ -185,6 +187,7 @@ fn work(host: &Host, id: &str) -> Result<(), Fault> {
             host,
             engine,
             restic,
+            stand_ins: &restic.stand_ins(),
             settings: &restic.settings,
             id,
             state,
@@ -269,6 +272,8 @@ impl Worker<'_> {
             Job::Remove(volume) => {
                 self.remove(volume)?;
                 self.state.lose(volume);
+                self.state.write(self.host)?;
+                self.choose_holder()?;
                 self.restic.store_state(&self.state)
             }
             Job::KeepSwarm => {
@@ -293,7 +298,9 @@ impl Worker<'_> {
             return Err(Fault::new(&self.state.repository, "the repository is gone")
                 .help("bring it back, or let `skep up` make a new one"));
         }
-        self.state.is_replaced = !Owner::allows(&self.restic.snapshots(own)?, &self.restic.machine);
+        let snapshots = self.restic.snapshots(own)?;
+        self.state.damage = self.state.damage.take().or_else(|| self.restic.noted_damage(own, &snapshots));
+        self.state.is_replaced = !Owner::allows(&snapshots, &self.restic.machine);
         if self.state.is_replaced {
             let node = &self.settings.node;
             return Err(Fault::new(

@@ -4,9 +4,10 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
 use super::job::Worker;
-use super::places::{CACHE, SETTINGS};
+use super::places::CACHE;
 use super::restic::{LONG, Restic};
 use super::target::remote_folder;
+use super::unreadable::Made;
 use super::volume::Volume;
 use super::{Snapshot, relay};
 use crate::host::Fault;
@@ -15,8 +16,8 @@ const PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
 impl Worker<'_> {
     /// None if the volumes have to be read again.
-    pub(super) fn copy_onward(&self, group: &[&Volume]) -> Option<Vec<Snapshot>> {
-        if self.restic.target == 0 || !self.settings.copies_onward() {
+    pub(super) fn copy_onward(&self, group: &[&Volume]) -> Option<Vec<Made>> {
+        if self.restic.target == 0 || !self.settings.copies_onward() || !self.restic.has_disk {
             return None;
         }
         let mut copies = Vec::new();
@@ -24,26 +25,49 @@ impl Worker<'_> {
             let made = self.progress.at_first_target.volumes.get(&volume.name)?.backup.as_ref()?;
             let copied = self.restic.copy_from_first(&made.id);
             let id = copied.inspect_err(|fault| self.report(&fault.to_string())).ok()?;
-            copies.push(Snapshot { id, ..made.clone() });
+            copies.push(Made { snapshot: Snapshot { id, ..made.clone() }, unreadable: Default::default() });
         }
         Some(copies)
     }
 }
 
 impl Restic<'_> {
+    /// Makes the repository. It divides files as that of another target does, or else it would store them twice once it has both
+    /// copies and snapshots of its own.
+    pub(super) fn init(&self) -> Result<(), Fault> {
+        let others = (0..=self.settings.further.len()).filter(|target| *target != self.target);
+        // restic has only one login for two buckets.
+        let is_bucket = |name: &str| self.address(name).starts_with("s3:");
+        let model = others
+            .map(|target| self.at(target).own())
+            .find(|other| !is_bucket(other) && matches!(self.glance(other), Ok(Some(_))));
+        if model.is_some_and(|model| self.run_with(&model, &["init", "--copy-chunker-params"]).is_ok()) {
+            return Ok(());
+        }
+        self.run(&["init"]).map(drop)
+    }
+
     /// Returns the ID of the copy.
     fn copy_from_first(&self, id: &str) -> Result<String, Fault> {
+        self.run_with(&self.settings.node, &["copy", id])?;
+        self.made_from(id)
+    }
+
+    /// Runs a command that also reads another repository.
+    fn run_with(&self, other: &str, arguments: &[&str]) -> Result<(), Fault> {
         let own = &self.own();
-        let first = &self.settings.node;
-        let folder = self.write_ssh(first, own)?;
+        let folder = self.write_ssh(other, own)?;
         let mut options = self.general_options(own);
         options.push(format!("--repo={}", self.address_at(own, "to")));
-        options.push(format!("--from-repo={}", self.address_at(first, "from")));
-        options.push(format!("--from-password-file={SETTINGS}/password"));
-        let command = self.bare_command(own).args(["copy", id]).args(options).limit(LONG);
-        self.succeeded(own, command.env("PATH", format!("{folder}:{PATH}")).run())?;
+        options.push(format!("--from-repo={}", self.address_at(other, "from")));
+        options.push(format!("--from-password-file={}/password", self.folder));
+        let command = self.bare_command(own).args(arguments).args(options).limit(LONG);
+        self.succeeded(own, command.env("PATH", format!("{folder}:{PATH}")).run()).map(drop)
+    }
 
-        let listed = self.json(own, &["snapshots", "--json"])?;
+    /// The ID of the snapshot that restic has made from this one.
+    pub(super) fn made_from(&self, id: &str) -> Result<String, Fault> {
+        let listed = self.json(&self.own(), &["snapshots", "--json"])?;
         let mut all = listed.as_array().into_iter().flatten();
         let copy = all.find(|one| skep_docker::text(&one["original"]).starts_with(id));
         Ok(skep_docker::text(&copy.ok_or_else(|| Fault::new(id, "its copy is missing"))?["id"]).to_owned())

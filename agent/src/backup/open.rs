@@ -50,13 +50,12 @@ fn opened(restic: &Restic<'_>, known: &[State]) -> Result<State, Fault> {
     let (name, node) = (&restic.own(), &restic.settings.node);
     let (repository, existed) = (restic.settings.repository(name), restic.exists(name)?);
     if !existed {
-        restic.run(&["init"])?;
+        restic.init()?;
     }
     let snapshots = if existed { restic.snapshots(name)? } else { Vec::new() };
     let stored = || {
-        Ok::<_, Fault>(
-            restic.stored_state(name, &snapshots)?.unwrap_or_default().with_all_backups(&snapshots),
-        )
+        let newest = restic.or_at_stand_in(name, restic.stored_state(name, &snapshots))?;
+        Ok::<_, Fault>(newest.unwrap_or_default().with_all_backups(&snapshots))
     };
     let (folder, is_allowed) = (restic.target_of(name).0.folder, Owner::allows(&snapshots, &restic.machine));
     let at_target = known.iter().find_map(|own| {

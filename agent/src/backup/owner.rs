@@ -36,7 +36,7 @@ impl Tagged {
         self.tags.iter().any(|own| own == tag)
     }
 
-    fn value(&self, key: &str) -> Option<&str> {
+    pub(super) fn value(&self, key: &str) -> Option<&str> {
         self.tags.iter().find_map(|tag| tag.strip_prefix(key))
     }
 

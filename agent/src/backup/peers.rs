@@ -4,11 +4,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::places::JOBS;
+use super::places::{JOBS, SETTINGS};
 use super::restic::Restic;
+use super::stand_in::of_repository;
 use super::target::is_node_name;
-use super::{Entry, State};
-use crate::host::{Fault, Host, text};
+use super::volume::REPLACED;
+use super::{Entry, Settings, State};
+use crate::host::{Fault, Host, files_in, text};
 use crate::resource::file::sha256;
 
 /// The name of the target, and of the folder with the repositories on a holder.
@@ -52,12 +54,20 @@ pub struct Holding {
     pub repositories: Vec<State>,
     /// The nodes whose repositories are closed, because another holder is about to get them.
     pub leaving: Vec<String>,
+    /// The repositories for whose holders it [stands in](super::stand_in), or has lately.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub standing_in: Vec<State>,
+    /// The folders with repositories that newer ones have replaced.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub set_aside: Vec<String>,
 }
 
 impl Peer {
     /// The holder of a node's repository.
     pub fn holder_of<'p>(peers: &'p [Self], node: &str) -> Option<&'p Self> {
-        peers.iter().find(|peer| peer.holds.iter().any(|held| held == node))
+        peers.iter().find(|peer| {
+            of_repository(node) == Some(&peer.name) || peer.holds.iter().any(|held| held == node)
+        })
     }
 
     /// The options of `ssh` and `sftp` for a login. `known_hosts` is a file with its key.
@@ -89,15 +99,25 @@ impl Holding {
     pub(crate) fn read(host: &Host) -> Self {
         let folder = folder(host);
         let mut holding = Self { login: text(host, SSHD_FILE) + &text(host, KEYS_FILE), ..Self::default() };
-        for name in host.names(&folder).unwrap_or_default().into_iter().filter(|name| is_node_name(name)) {
+        for name in host.names(&folder).unwrap_or_default() {
             let has = |file: &str| host.path(format!("{folder}/{name}/{file}")).is_file();
-            if has("config.leaving") {
-                holding.leaving.push(name);
-            } else if has("config") {
+            let note = |node: &str| {
                 let note = State::parse(text(host, &format!("{folder}/{name}/{NOTE}")).as_bytes());
-                holding.repositories.push(State { repository: name, ..note.unwrap_or_default() });
+                State { repository: node.to_owned(), ..note.unwrap_or_default() }
+            };
+            if let Some((node, _)) = name.split_once('+') {
+                holding.standing_in.push(note(node));
+            } else if name.contains("@old-") {
+                holding.set_aside.push(format!("{folder}/{name}"));
+            } else if is_node_name(&name) && has("config.leaving") {
+                holding.leaving.push(name);
+            } else if is_node_name(&name) && has("config") {
+                holding.repositories.push(note(&name));
+                holding.set_aside.extend(has_other_holder(host, &name).then(|| format!("{folder}/{name}")));
             }
         }
+        let beside = files_in(host, folder.trim_end_matches(NODES).trim_end_matches('/'));
+        holding.set_aside.extend(beside.into_iter().filter(|path| path.contains(REPLACED)));
         holding
     }
 
@@ -110,6 +130,12 @@ impl Holding {
     pub fn has(&self, node: &str) -> bool {
         self.repositories.iter().any(|state| state.repository == node)
     }
+}
+
+/// Whether a repository has got another holder, as while this one was off.
+fn has_other_holder(host: &Host, name: &str) -> bool {
+    let settings = Settings::read(host, SETTINGS).unwrap_or_default();
+    Peer::holder_of(&settings.peers, name).is_some_and(|holder| holder.name != settings.node)
 }
 
 /// The folder with the repositories that this host holds.
@@ -133,7 +159,8 @@ impl Restic<'_> {
         }
         let mut note = State { version: State::VERSION, ..State::default() };
         for (name, entry) in state.volumes.iter().filter(|(_, entry)| entry.presence.is_copied()) {
-            *note.entry(name) = Entry { backup: entry.backup.clone(), ..Entry::default() };
+            *note.entry(name) =
+                Entry { backup: entry.backup.clone(), larger: entry.larger.clone(), ..Entry::default() };
         }
         let file = format!("{JOBS}/{NOTE}");
         self.host.write_private(file.as_ref(), &serde_json::to_vec(&note).unwrap_or_default())?;

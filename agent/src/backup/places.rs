@@ -22,6 +22,8 @@ pub const STATE_FILE: &str = "state.json";
 pub const CACHE: &str = "/var/cache/skep-backup";
 /// The folder with the files of running jobs. It is in memory, so a full disk cannot prevent a thaw.
 pub const JOBS: &str = "/run/skep-backup";
+/// This and the number of a target are a file with a line about what the last test has read.
+pub const LAST_CHECK: &str = "/run/skep-backup/checked-";
 /// The job that the timer starts. It needs no file.
 pub const NIGHTLY: &str = "nightly";
 /// The job that repeats what has failed in the last night. It needs no file either.
@@ -37,6 +39,8 @@ pub const STATE_TAG: &str = "state";
 pub const SWARM_TAG: &str = "swarm";
 /// The tag of the snapshots from before an update. `keep` does not apply to them.
 pub(super) const UPDATE_TAG: &str = "before-update";
+/// This and a time in seconds are a tag of the snapshots that several volumes have got at one moment.
+pub const FREEZE_TAG: &str = "freeze=";
 /// This and an image are a tag: the image of a container that used the volume.
 pub const IMAGE_TAG: &str = "image=";
 

@@ -33,7 +33,8 @@ impl Worker<'_> {
             }
         }
         self.state.write(self.host)?;
-        self.if_away(self.restic.store_state(&self.state), "the target gets this note with the next backup")
+        let stored = self.choose_holder().and_then(|()| self.restic.store_state(&self.state));
+        self.if_away(stored, "the target gets this note with the next backup")
     }
 
     /// The user does without the old data of a volume. `dumps` may have them, until their commands run again.

@@ -34,6 +34,7 @@ impl Worker<'_> {
                 self.read_data(&["--read-data"]).1?;
             }
         }
+        self.restic.forget_damage()?;
         (self.state.damage, self.state.check_failure, self.state.checked) = (None, None, now());
         self.restic.store_state(&self.state)
     }

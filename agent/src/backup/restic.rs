@@ -14,9 +14,11 @@ use super::owner::{Owner, Tagged};
 use super::places::{
     CACHE, JOBS, MACHINE_FILE, MACHINE_TAG, STATE, STATE_FILE, STATE_TAG, repository_name, state_file,
 };
-use super::restic_output::{cause, is_absence, minor_version, only_vanished, summary};
+use super::restic_output::{cause, is_absence, minor_version, only_vanished, summary, unreadable_files};
+use super::unreadable::Made;
 use super::volume::{REPLACED, STAGED, Volume};
 use super::{Settings, Snapshot, State, names, now, relay};
+use crate::host::failing::takes_writes;
 use crate::host::{Command, CommandOutput, Fault, Host, http, mounts, text};
 use crate::resource::file::sha256;
 
@@ -63,12 +65,17 @@ pub(super) struct Restic<'h> {
     pub(super) waits_for: Option<PathBuf>,
     /// The room that a backup needs on a holder. None if it may use the holder's reserve.
     pub(super) needed_room: Option<u64>,
+    /// The repository that it writes to while [another node stands in](super::stand_in) for the holder.
+    pub(super) stand_in: Option<String>,
+    /// Whether it can keep a cache and temporary files on the disk.
+    pub(super) has_disk: bool,
 }
 
 impl<'h> Restic<'h> {
     pub(super) fn of(host: &'h Host, folder: &'static str) -> Result<Self, Fault> {
         let settings = Settings::read(host, folder)?;
-        for folder in [CACHE, STATE] {
+        let has_disk = takes_writes(host);
+        for folder in [CACHE, STATE].into_iter().filter(|_| has_disk) {
             fs::create_dir_all(host.path(folder)).map_err(|error| Fault::new(folder, error))?;
         }
         let private = fs::DirBuilder::new().recursive(true).mode(0o700).create(host.path(JOBS));
@@ -93,12 +100,18 @@ impl<'h> Restic<'h> {
             shared_login: None,
             waits_for: None,
             needed_room: None,
+            stand_in: None,
+            has_disk,
         })
     }
 
     /// The same for the repository of another node.
     pub(super) fn as_node(&self, node: &str) -> Self {
-        Self { settings: Settings { node: node.to_owned(), ..self.settings.clone() }, ..self.clone() }
+        Self {
+            settings: Settings { node: node.to_owned(), ..self.settings.clone() },
+            stand_in: None,
+            ..self.clone()
+        }
     }
 
     /// The same for another target.
@@ -108,7 +121,7 @@ impl<'h> Restic<'h> {
 
     /// The repository that it writes to.
     pub(super) fn own(&self) -> String {
-        repository_name(&self.settings.node, self.target)
+        repository_name(self.stand_in.as_ref().unwrap_or(&self.settings.node), self.target)
     }
 
     /// The number after `0.` in its version. None from version 1 on.
@@ -128,8 +141,13 @@ impl<'h> Restic<'h> {
 
     /// Those that are not about its address. Secrets are in files.
     pub(super) fn general_options(&self, node: &str) -> Vec<String> {
-        let mut options =
-            vec![format!("--password-file={}/password", self.folder), format!("--cache-dir={CACHE}")];
+        let mut options = vec![format!("--password-file={}/password", self.folder)];
+        if self.has_disk {
+            options.push(format!("--cache-dir={CACHE}"));
+        } else {
+            // Each pack that is on its way is a file in memory.
+            options.extend(["--no-cache", "--pack-size=4"].map(str::to_owned));
+        }
         let login = text(self.host, &self.target_of(node).1);
         let region = login.lines().find_map(|line| line.strip_prefix("region = "));
         options.extend(region.map(|region| format!("--option=s3.region={region}")));
@@ -139,7 +157,7 @@ impl<'h> Restic<'h> {
     fn environment(&self, node: &str) -> [(&'static str, String); 4] {
         [
             ("AWS_SHARED_CREDENTIALS_FILE", self.target_of(node).1),
-            ("TMPDIR", CACHE.to_owned()),
+            ("TMPDIR", if self.has_disk { CACHE } else { JOBS }.to_owned()),
             // Less memory for a little more time.
             ("GOGC", "20".to_owned()),
             // Otherwise signals interrupt its system calls on SMB shares.
@@ -243,7 +261,12 @@ impl<'h> Restic<'h> {
         pass: Pass,
         limit: Duration,
     ) -> Result<Snapshot, Fault> {
-        self.backup_volume(&Volume { path: path.to_owned(), ..Volume::default() }, tags, pass, limit)
+        let Made { snapshot, unreadable } =
+            self.backup_volume(&Volume { path: path.to_owned(), ..Volume::default() }, tags, pass, limit)?;
+        if unreadable.is_empty() {
+            return Ok(snapshot);
+        }
+        self.forget(&[snapshot.id]).and(Err(Fault::new(path.display(), "it cannot be read")))
     }
 
     /// The same for a volume, without the paths that are not a part of it.
@@ -253,7 +276,7 @@ impl<'h> Restic<'h> {
         tags: &[String],
         pass: Pass,
         limit: Duration,
-    ) -> Result<Snapshot, Fault> {
+    ) -> Result<Made, Fault> {
         let path = &volume.path;
         let (node, begun, since) = (&self.own(), Instant::now(), now());
         // restic would store a link, and not the folder that it leads to.
@@ -293,20 +316,21 @@ impl<'h> Restic<'h> {
             .run()
             .map_err(|fault| self.fault(node, &fault.cause))?;
         let Some(snapshot) = summary(&output.stdout) else { return Err(self.fault(node, &cause(&output))) };
-        let is_whole = match pass {
-            _ if output.status != INCOMPLETE => output.success(),
+        let is_excused = |error: &str| match pass {
             Pass::First | Pass::Everything => true,
-            Pass::Live => only_vanished(&output.stderr, |item| has_changed_since(&folder.join(item), since)),
+            Pass::Live => only_vanished(error, |item| has_changed_since(&folder.join(item), since)),
             Pass::AtRest => false,
         };
-        let fault = match is_whole {
-            false => {
-                Fault::new(path.display(), cause(&output)).help("some files cannot be read; look at `dmesg`")
-            }
-            true if snapshot.files == 0 && had_files && has_files() => {
-                Fault::new(path.display(), "it has files, but restic has copied none")
-            }
-            true => return Ok(snapshot),
+        let errors = output.stderr.lines().filter(|error| output.status == INCOMPLETE && !is_excused(error));
+        let unreadable = unreadable_files(errors, &real);
+        let is_explained = output.status == INCOMPLETE && (pass != Pass::AtRest || !unreadable.is_empty());
+        let fault = if !output.success() && !is_explained {
+            self.fault(node, &cause(&output))
+        } else if snapshot.files == 0 && (!unreadable.is_empty() || (had_files && has_files())) {
+            Fault::new(path.display(), "it has files, but restic has copied none")
+                .help("`journalctl -k` on its node shows errors of the disk")
+        } else {
+            return Ok(Made { snapshot, unreadable });
         };
         // Containers may still be frozen, so this has a limit too.
         self.run_at(node, &["forget", &snapshot.id], limit.saturating_sub(begun.elapsed()))?;
@@ -348,14 +372,30 @@ impl<'h> Restic<'h> {
             }
             Some(owner) => self.read(node, &["dump", &owner.snapshot, STATE_FILE]),
         };
-        State::parse(text?.as_bytes()).map(Some)
+        State::parse(text?.as_bytes()).map(|state| {
+            Some(State {
+                damage: state.damage.clone().or_else(|| self.noted_damage(node, snapshots)),
+                ..state
+            })
+        })
+    }
+
+    /// The same, if the target answers soon.
+    pub(super) fn state_in(&self, node: &str) -> Result<Option<State>, Fault> {
+        self.glance(node)?.map_or(Ok(None), |snapshots| self.stored_state(node, &snapshots))
     }
 
     /// Writes the state to the node and to its repository.
     pub(super) fn store_state(&self, state: &State) -> Result<(), Fault> {
         state.write(self.host)?;
-        self.backup(Path::new(&state_file(state.target)), &[STATE_TAG.to_owned()], Pass::AtRest, LONG)?;
+        self.backup(
+            Path::new(&self.host.note(state_file(state.target))),
+            &[STATE_TAG.to_owned()],
+            Pass::AtRest,
+            LONG,
+        )?;
         self.leave_note(state)?;
+        self.note_holder()?;
         if self.settings.every.is_empty() { Ok(()) } else { state.note_as_stored(self.host) }
     }
 
@@ -413,6 +453,8 @@ mod tests {
             shared_login: None,
             waits_for: None,
             needed_room: None,
+            stand_in: None,
+            has_disk: true,
         };
         let given = format!("{:?} {:?}", restic.options("n1", &[]), restic.environment("n1"));
         assert!(

@@ -31,6 +31,19 @@ pub(super) fn only_vanished(errors: &str, has_changed: impl Fn(&str) -> bool) ->
     })
 }
 
+/// The paths that these errors of `backup --json` are about, from the top of the copied folder.
+pub(super) fn unreadable_files<'e>(errors: impl Iterator<Item = &'e str>, folder: &Path) -> BTreeSet<String> {
+    let name = Path::new(folder.file_name().unwrap_or_default());
+    let file = |line: &str| {
+        let error = http::json(line.as_bytes()).ok()?;
+        let item = Path::new(error["item"].as_str()?);
+        let inner =
+            [folder, name, &Path::new("/").join(name)].iter().find_map(|top| item.strip_prefix(top).ok());
+        Some(inner.unwrap_or(item).to_string_lossy().replace(char::is_control, "?"))
+    };
+    errors.filter_map(file).collect()
+}
+
 /// Whether restic has reached the target, and found no repository there.
 pub(super) fn is_absence(cause: &str) -> bool {
     let is_about_config =

@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use super::cause::is_damage;
-use super::disk::find_awaited;
+use super::disk::{find_awaited, place};
 use super::files::{check_room, count_files, entries, files_below, remove_all, rename, sync_disk};
 use super::folders::is_folder;
 use super::job::Worker;
@@ -14,7 +14,7 @@ use super::places::repository_name;
 use super::restic_output::unrestored;
 use super::swap::{Site, in_use, staying_in, take_out_of_use};
 use super::volume::{SHARE, STAGED, Volume};
-use super::{Mode, Presence, Snapshot, Source, unbound};
+use super::{Mode, Presence, Snapshot, Source, unbound, unreadable};
 use crate::host::{Fault, http};
 
 /// The folder that restic writes to.
@@ -58,6 +58,9 @@ impl Worker<'_> {
             Ok(missing) => missing.as_ref().map(|missing| format!("invalid data in {name}: {missing}")),
             Err(fault) => is_damage(&fault.cause).then(|| fault.cause.clone()),
         };
+        if damage.is_some() {
+            self.if_away(self.restic.note_damage(&source.node), "`skep volume repair` finds it again")?;
+        }
         if let Some(cause) = damage.filter(|_| source.node == self.restic.own()) {
             self.state.damage = Some(super::restic_fault(&self.state.repository, &cause));
         }
@@ -167,8 +170,20 @@ impl Worker<'_> {
     /// Puts what [`Self::fetch`] has restored in its place.
     pub(super) fn swap(&mut self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
         if name.starts_with(SHARE) { self.fill_share(name) } else { self.swap_volume(name, labels) }?;
+        // The backup may be one from after the loss. Then the one before it must still stay.
+        let larger = self.state.entry(name).larger.take().filter(|larger| self.is_smaller(name, larger));
         self.state.fill(name);
+        self.state.entry(name).larger = larger;
         self.state.write(self.host)
+    }
+
+    fn is_smaller(&self, name: &str, than: &Snapshot) -> bool {
+        let mut now = Snapshot::default();
+        for (_, file) in place(self.engine, self.settings, name).iter().flat_map(|path| files_below(path)) {
+            now.bytes += file.len();
+            now.files += 1;
+        }
+        now.has_shrunk_from(than)
     }
 
     fn swap_volume(&mut self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
@@ -204,7 +219,9 @@ impl Worker<'_> {
 
     /// Removes a volume that has moved. Files outside the engine's folder are the user's, and are only renamed.
     pub(super) fn remove(&self, name: &str) -> Result<(), Fault> {
-        if let Site::Engine(..) = Site::of(self.engine, name)? {
+        // A tool for rescues may still read what the backup lacks.
+        let is_whole = self.state.volumes.get(name).and_then(unreadable::in_entry).is_none();
+        if is_whole && let Site::Engine(..) = Site::of(self.engine, name)? {
             return self.engine.remove(name);
         }
         let kept = take_out_of_use(self.engine, name)?;
@@ -226,6 +243,7 @@ impl Worker<'_> {
             .iter()
             .any(|(name, entry)| entry.presence == Presence::Skipped && is_lost(name));
         for (name, entry) in self.state.volumes.clone() {
+            let lacking = unreadable::in_entry(&entry).map(str::to_owned);
             let Some(last) = entry.backup.filter(|_| entry.presence == Presence::Awaited) else { continue };
             let own = volumes.iter().find(|volume| volume.name == name);
             if moved.contains(&name) || (name.starts_with(SHARE) && own.is_none()) {
@@ -241,6 +259,8 @@ impl Worker<'_> {
                     }
                     fetched => fetched.and_then(|()| self.swap(&name, &entry.labels))?,
                 }
+                let missing = &mut self.state.entry(&name).missing;
+                *missing = missing.take().or(lacking);
             }
         }
         self.state.write(self.host)

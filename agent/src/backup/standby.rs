@@ -13,7 +13,8 @@ use super::installed::is_local;
 pub use super::pace::Pace;
 use super::peers::Peer;
 use super::places::SETTINGS;
-use super::{Settings, State};
+use super::{Settings, State, stand_in};
+use crate::host::failing::takes_writes;
 use crate::host::space::Space;
 use crate::host::{Fault, Host, engine_data, mounts, text};
 
@@ -37,6 +38,9 @@ pub struct Readiness {
     pub has: Vec<String>,
     /// The free bytes for volumes.
     pub room: u64,
+    /// Whether its system disk takes no files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_failing: bool,
 }
 
 impl Readiness {
@@ -53,20 +57,22 @@ impl Readiness {
                 paces.push(pace);
             }
         }
-        let wanted: Vec<String> = serde_json::from_slice(text(host, WANTED).as_bytes()).unwrap_or_default();
+        let wanted: Vec<String> =
+            serde_json::from_slice(text(host, &host.note(WANTED)).as_bytes()).unwrap_or_default();
         let mut has = LocalEngine(host).images_among(wanted.iter().filter(|name| !is_folder(name)));
         let table: Vec<_> = mounts::rows(&text(host, "/proc/self/mountinfo")).collect();
         let exists = |path: &str| !is_local(&table, path) || host.path(path).exists();
         has.extend(wanted.into_iter().filter(|name| is_folder(name) && exists(name)));
         let changed = |path: &str| host.path(path).metadata().map_or(0, |file| file.mtime().unsigned_abs());
-        let root = engine_data::roots(host).unwrap_or_default().pop().unwrap_or_default();
+        let usual_holder = || Some(Peer::holder_of(&settings.peers, &settings.node)?.name.clone());
         Some(Self {
             every: settings.every.clone(),
             paces,
             since: changed("/run/systemd/system").max(changed(SETTINGS)),
-            holder: Peer::holder_of(&settings.peers, &settings.node).map_or("", |peer| &peer.name).to_owned(),
+            holder: stand_in::current(host).or_else(usual_holder).unwrap_or_default(),
+            is_failing: !takes_writes(host),
             has,
-            room: Space::of(&host.path(root)).map_or(0, |disk| disk.available),
+            room: Space::of(&host.path(engine_data::root(host))).map_or(0, |disk| disk.available),
         })
     }
 }
@@ -74,8 +80,8 @@ impl Readiness {
 pub(super) fn print(host: &Host) -> Result<(), Fault> {
     let wanted = std::io::read_to_string(std::io::stdin()).unwrap_or_default();
     let settings = Settings::read(host, SETTINGS)?;
-    if !wanted.is_empty() && wanted != text(host, WANTED) {
-        host.write_private(WANTED.as_ref(), wanted.as_bytes())?;
+    if !wanted.is_empty() && wanted != text(host, &host.note(WANTED)) {
+        host.write_note(WANTED, wanted.as_bytes())?;
     }
     let readiness = Readiness::read(host, &settings, &State::required(host, 0)?);
     println!("{}", serde_json::to_string(&readiness).unwrap_or_default());

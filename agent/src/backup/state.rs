@@ -1,7 +1,7 @@
 //! What a node knows about its backups. Its repository has a copy, so that others can read it if the node is lost.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
@@ -210,7 +210,9 @@ impl State {
 
     /// The state on this node for a target. None if it has none.
     pub(super) fn read(host: &Host, target: usize) -> Result<Option<Self>, Fault> {
-        host.read(state_file(target))?.map(|text| Ok(Self { target, ..Self::parse(&text)? })).transpose()
+        host.read(host.note(state_file(target)))?
+            .map(|text| Ok(Self { target, ..Self::parse(&text)? }))
+            .transpose()
     }
 
     pub(super) fn required(host: &Host, target: usize) -> Result<Self, Fault> {
@@ -219,18 +221,18 @@ impl State {
 
     pub(super) fn write(&self, host: &Host) -> Result<(), Fault> {
         let text = serde_json::to_vec(self).map_err(|error| Fault::new(STATE_FILE, error))?;
-        host.write_private(Path::new(&state_file(self.target)), &text)
+        host.write_note(state_file(self.target), &text)
     }
 
     /// A restore after the node's loss reads the state in the repository. So a backup only counts once that has it.
     pub(super) fn note_as_stored(&self, host: &Host) -> Result<(), Fault> {
         let newest = self.volumes.values().flat_map(|entry| &entry.backup).map(|last| last.id.as_str());
-        host.write_private(self.stored_file().as_ref(), Vec::from_iter(newest).join("\n").as_bytes())
+        host.write_note(self.stored_file(), Vec::from_iter(newest).join("\n").as_bytes())
     }
 
     /// The newest backup of a volume that counts in that way.
     pub(super) fn stored_backup(&self, host: &Host, volume: &str) -> Option<&Snapshot> {
-        let stored = crate::host::text(host, &self.stored_file());
+        let stored = crate::host::text(host, &host.note(self.stored_file()));
         self.volumes.get(volume)?.history.iter().rfind(|backup| stored.contains(&backup.id))
     }
 
@@ -253,6 +255,7 @@ impl State {
             generation: entry.generation,
             copy: entry.copy.take(),
             left_out: entry.left_out.take(),
+            larger: entry.larger.take(),
             ..Entry::default()
         };
         if entry.backup.is_none() {

@@ -49,7 +49,7 @@ fn answer(restic: &Restic<'_>, Question { target, mut named, all_but }: Question
     }
     let read = |node: &String| {
         let name = &repository_name(node, target);
-        restic.glance(name)?.map_or(Ok(None), |snapshots| restic.stored_state(name, &snapshots))
+        restic.or_at_stand_in(name, restic.state_in(name))
     };
     for nodes in Vec::from_iter(named).chunks(AT_ONCE) {
         for (node, state) in nodes.iter().zip(at_once(nodes, read)) {

@@ -17,7 +17,8 @@ use super::engine::LocalEngine;
 use super::files::{entries, has_files_outside, is_set_aside, make_folders, remove_all, rename};
 use super::folders::is_folder;
 use super::volume::{REPLACED, STAGED, Volume};
-use super::{job, now, unbound};
+use super::{job, now, unbound, without_engine};
+use crate::host::failing::takes_writes;
 use crate::host::{Fault, Host, mounts, text};
 
 /// How long containers may take to stop.
@@ -239,7 +240,10 @@ pub(super) fn await_stop(engine: LocalEngine<'_>, names: &[String]) -> Result<()
     loop {
         match engine.volumes()?.iter().find(|one| names.contains(&one.name) && one.alive().next().is_some()) {
             None => return Ok(()),
-            Some(_) if wait.goes_on_blocking() => {}
+            Some(volume) if wait.goes_on_blocking() => {
+                let tasks = volume.alive().filter(|user| user.service.is_some() && !takes_writes(engine.0));
+                tasks.for_each(|task| without_engine::stop(engine.0, &task.id));
+            }
             Some(volume) => return Err(in_use(&volume.name)),
         }
     }

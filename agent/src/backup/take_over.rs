@@ -1,6 +1,6 @@
 //! The state of a machine that gets a repository: as a new machine, under a new name, or at a new target.
 
-use super::{Entry, Presence, State};
+use super::{Entry, Presence, State, unreadable};
 
 impl State {
     /// The state for a node that begins to use a repository with this state. `own` is what the node knew before.
@@ -11,7 +11,8 @@ impl State {
         self.volumes.retain(|_, it| it.backup.is_some() || it.presence == Presence::Skipped || has_begun(it));
         for entry in self.volumes.values_mut() {
             let presence = if entry.presence.is_copied() { Presence::Awaited } else { entry.presence };
-            (entry.presence, entry.failure, entry.is_found) = (presence, None, false);
+            let incomplete = unreadable::in_entry(entry).and(entry.failure.clone());
+            (entry.presence, entry.failure, entry.is_found) = (presence, incomplete, false);
         }
         for (name, had) in own.into_iter().flat_map(|own| &own.volumes) {
             if self.volumes.contains_key(name) || (had.generation > 0 && had.presence.is_copied()) {

@@ -11,13 +11,15 @@ const OLDEST: u64 = 47 * 3600;
 /// So many backups before updates of one service stay, whatever their age.
 const UPDATES: usize = 3;
 
-/// The IDs of the snapshots that can go.
-pub(super) fn surplus(entry: &Entry, now: u64) -> Vec<String> {
+/// The IDs of the snapshots that can go, in the node's own repository or in that on a stand-in.
+pub(super) fn surplus(entry: &Entry, stand_in: Option<&String>, now: u64) -> Vec<String> {
     // The copies from before a volume has shrunk may be its only good ones.
     let protected = entry.larger.as_ref().map_or(0, |larger| larger.time);
     let mut kept: Vec<&Snapshot> = Vec::new();
     let mut surplus = Vec::new();
-    for copy in entry.history.iter().rev().filter(|copy| copy.node.is_none() && copy.time > protected) {
+    for copy in
+        entry.history.iter().rev().filter(|copy| copy.node.as_ref() == stand_in && copy.time > protected)
+    {
         if stays(copy, &kept, now) {
             kept.push(copy);
         } else {
@@ -48,7 +50,7 @@ mod tests {
     fn after(entry: &mut Entry, minutes: std::ops::Range<u64>, kind: &Snapshot) -> Vec<u64> {
         for minute in minutes {
             entry.history.push(Snapshot { id: minute.to_string(), time: minute * 60, ..kind.clone() });
-            let surplus = surplus(entry, minute * 60);
+            let surplus = surplus(entry, None, minute * 60);
             entry.history.retain(|copy| !surplus.contains(&copy.id));
         }
         entry.history.iter().map(|copy| copy.time / 60).collect()

@@ -6,10 +6,11 @@ use super::cause::is_damage;
 use super::files::count_files;
 use super::job::Worker;
 use super::owner::Tagged;
-use super::places::{STATE_TAG, SWARM_TAG, UPDATE_TAG, volume_tag};
+use super::places::{LAST_CHECK, STATE_TAG, SWARM_TAG, UPDATE_TAG, volume_tag};
 use super::restic_output::damaged_packs;
+use super::unreadable::is_incomplete;
 use super::volume::STAGED;
-use super::{Job, now, thinning};
+use super::{Entry, Job, now, thinning};
 use crate::host::Fault;
 
 /// The tag of first passes. Their files were read while they changed, so they are not backups.
@@ -20,8 +21,10 @@ const IGNORED: &str = "ignored";
 const WEEK: u64 = 156 * 3600;
 /// The name under which the weekly test restores a volume.
 const TRIAL: &str = "trial";
-/// So many weekly tests together read all data.
-const PARTS: u32 = 20;
+/// A weekly test reads about so many bytes.
+const BUDGET: u64 = 2 << 30;
+/// It reads more if so many tests together would not read all data.
+const MOST_PARTS: u64 = 20;
 
 impl Worker<'_> {
     /// Removes first passes and surplus copies. With `prune`, also removes the backups that are too old, and frees their space.
@@ -32,9 +35,9 @@ impl Worker<'_> {
         let goes = |one: &Tagged| one.has(UNFINISHED) || surplus.iter().any(|id| one.id.starts_with(id));
         let (removed, kept): (Vec<_>, Vec<_>) = all.into_iter().partition(goes);
         for entry in self.state.volumes.values_mut() {
-            entry
-                .history
-                .retain(|one| one.node.is_some() || kept.iter().any(|it| it.id.starts_with(&one.id)));
+            entry.history.retain(|one| {
+                one.node != restic.stand_in || kept.iter().any(|it| it.id.starts_with(&one.id))
+            });
         }
         // Before 0.17, a restic that was ended at its limit leaves a lock.
         if prune || !removed.is_empty() {
@@ -45,6 +48,7 @@ impl Worker<'_> {
             return Ok(());
         }
         self.report("removing old backups");
+        self.remove_old_stand_ins()?;
         // They would take the places of real backups.
         let mut ignored = vec!["tag", "--set", IGNORED];
         for name in self.state.volumes.keys() {
@@ -57,8 +61,9 @@ impl Worker<'_> {
         // restic would keep a series for each path and each set of tags, but these change with the data directory and
         // with the image. So each volume gets a command of its own.
         let state = &self.state;
-        let copied =
-            state.volumes.iter().filter(|(_, entry)| entry.presence.is_copied() && entry.larger.is_none());
+        let copied = state.volumes.iter().filter(|(_, entry)| {
+            entry.presence.is_copied() && entry.larger.is_none() && !lacks_files(entry, &kept)
+        });
         let keep: Vec<_> = settings.keep.iter().map(|word| &**word).collect();
         for tag in
             copied.map(|(name, _)| volume_tag(name)).chain(state.swarm.as_ref().map(|_| SWARM_TAG.into()))
@@ -77,8 +82,13 @@ impl Worker<'_> {
         if self.state.damage.is_some() {
             return Vec::new();
         }
-        let mut ids: Vec<_> =
-            self.state.volumes.values().flat_map(|entry| thinning::surplus(entry, now())).collect();
+        let mut ids = Vec::new();
+        for entry in self.state.volumes.values() {
+            let may_go = |id: &String| !lacks_files(entry, all) || is_incomplete(id, all);
+            ids.extend(
+                thinning::surplus(entry, self.restic.stand_in.as_ref(), now()).into_iter().filter(may_go),
+            );
+        }
         if *self.job == Job::Frequent {
             let states = all.iter().filter(|one| one.has(STATE_TAG) && one.is_by(&self.restic.machine));
             ids.extend(states.rev().skip(3).map(|one| one.id.clone()));
@@ -90,6 +100,8 @@ impl Worker<'_> {
     pub(super) fn is_check_due(&self) -> bool {
         now().abs_diff(self.state.checked) > WEEK
             && self.state.damage.is_none()
+            && self.restic.stand_in.is_none()
+            && self.restic.has_disk
             && self.state.volumes.values().any(|one| one.backup.is_some())
     }
 
@@ -97,9 +109,7 @@ impl Worker<'_> {
     pub(super) fn check(&mut self) -> Result<(), Fault> {
         self.report("testing the repository");
         let was_damaged = self.state.damage.is_some();
-        let part = format!("--read-data-subset={}/{PARTS}", self.state.checks % PARTS + 1);
-        let options = if was_damaged { vec!["--read-data"] } else { vec!["--with-cache", &part] };
-        let read = self.read_data(&options).1;
+        let read = self.read_next_part();
         let tested =
             read.and_then(|()| self.try_restore()).and(self.engine.remove(&format!("{TRIAL}{STAGED}")));
         self.state.check_failure = None;
@@ -111,7 +121,38 @@ impl Worker<'_> {
             Err(fault) if is_damage(&fault.cause) => self.state.damage = Some(fault.clone()),
             Err(fault) => self.state.check_failure = Some(fault.clone()),
         }
-        self.state.write(self.host).and(tested)
+        self.state.write(self.host)?;
+        let noted = match self.state.damage {
+            Some(_) if !was_damaged => self.restic.note_damage(&self.restic.own()),
+            None if was_damaged => self.restic.forget_damage(),
+            _ => Ok(()),
+        };
+        tested.and(noted)
+    }
+
+    fn read_next_part(&self) -> Result<(), Fault> {
+        let counted = self.restic.json(&self.restic.own(), &["stats", "--json", "--mode=raw-data"]);
+        // The check itself says best why that fails.
+        let size = counted.ok().and_then(|counted| counted["total_size"].as_u64()).unwrap_or(0);
+        let parts = size.div_ceil(BUDGET).min(MOST_PARTS);
+        let mebibytes = size.div_ceil(1 << 20);
+        if parts < 2 || self.state.damage.is_some() {
+            self.read_data(&["--read-data"]).1?;
+            return self.note_extent(&format!("all {mebibytes} MiB"));
+        }
+        let part = u64::from(self.state.checks) % parts + 1;
+        self.read_data(&["--with-cache", &format!("--read-data-subset={part}/{parts}")]).1?;
+        self.note_extent(&format!(
+            "part {part} of {parts}, about {} of the {mebibytes} MiB",
+            mebibytes / parts
+        ))
+    }
+
+    fn note_extent(&self, extent: &str) -> Result<(), Fault> {
+        let line = format!("the test has read {extent} in {}", self.state.repository);
+        self.report(&line);
+        self.host
+            .write_private(format!("{LAST_CHECK}{}", self.restic.target).as_ref(), (line + "\n").as_bytes())
     }
 
     /// Runs `restic check`. Also returns the packs that are damaged.
@@ -156,4 +197,9 @@ impl Worker<'_> {
             files => Err(Fault::new(name, format!("a restore gave {files} of its {} files", last.files))),
         }
     }
+}
+
+/// Whether the newest backup of a volume is incomplete. Only older ones have its unreadable files.
+fn lacks_files(entry: &Entry, all: &[Tagged]) -> bool {
+    entry.backup.as_ref().is_some_and(|last| is_incomplete(&last.id, all))
 }

@@ -12,14 +12,14 @@ mod settings;
 pub mod setup;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_docker::Info;
 
 use crate::host::http::{self, SOCKET};
-use crate::host::{Host, engine_data, processes};
+use crate::host::{Host, engine_data, processes, systemd};
 
 pub use answers::DATA_PATH_PORT;
 pub use files::SwarmFiles;
@@ -104,6 +104,17 @@ impl Engine {
     pub fn is_installed(&self) -> bool {
         !matches!(self, Self::Absent { .. })
     }
+}
+
+/// Whether the engine has started, and does not even answer a ping. That needs neither the disk nor the swarm.
+pub(crate) fn hangs(host: &Host) -> bool {
+    const LIMIT: Duration = Duration::from_secs(8);
+    let begun = Instant::now();
+    let is_silent =
+        || http::send(&host.path(SOCKET), "GET /_ping", "", LIMIT).is_err() && begun.elapsed() >= LIMIT;
+    let has_started =
+        || systemd::property(host, "docker.service", "ActiveState").is_ok_and(|state| state == "active");
+    processes::find(host).is_some() && is_silent() && has_started()
 }
 
 /// Reads the engine's answers, which `get` fetches.

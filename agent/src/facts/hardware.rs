@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::inspection::nfs::declared::{self, Declared};
 use super::read::mount_table;
 use crate::devices::{self, LIST};
-use crate::host::mounts::Row;
+use crate::host::failing::{self, Failing, has_errors};
 use crate::host::{Host, text};
 use crate::resource::disk::OURS;
 
@@ -20,6 +20,9 @@ pub struct Hardware {
     pub missing: Vec<PathBuf>,
     /// Those that were connected again since a container got them.
     pub replugged: Vec<PathBuf>,
+    /// What is wrong with the board itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing: Option<Failing>,
 }
 
 /// A disk that a host should mount.
@@ -82,6 +85,7 @@ impl Hardware {
                 .filter(|path| *path != devices::ONE_WRITER && !host.path(path).exists())
                 .map(PathBuf::from)
                 .collect(),
+            failing: failing::of_disks(host),
             replugged: devices::stale(host).into_iter().map(|(_, path)| path).collect(),
         }
     }
@@ -89,16 +93,6 @@ impl Hardware {
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
-}
-
-/// Many kernels stop all writes to ext4 after an error, and still list it as `rw`. A check of the file system resets the count.
-fn has_errors(row: &Row, host: &Host) -> bool {
-    let device = std::fs::read_link(host.path(format!("/sys/dev/block/{}", row.device))).unwrap_or_default();
-    let count = text(
-        host,
-        &format!("/sys/fs/ext4/{}/errors_count", device.file_name().unwrap_or_default().display()),
-    );
-    count.trim().parse::<u64>().is_ok_and(|count| count > 0)
 }
 
 fn is_pool(declared: &Declared) -> bool {

@@ -69,6 +69,11 @@ pub(crate) fn containerd_root(host: &Host) -> PathBuf {
     root.unwrap_or("/var/lib/containerd").into()
 }
 
+/// The likeliest data directory.
+pub(crate) fn root(host: &Host) -> PathBuf {
+    roots(host).and_then(|mut all| all.pop()).unwrap_or(DEFAULT_DATA_ROOT.into())
+}
+
 /// All possible data directories. None if an option cannot be understood.
 pub(crate) fn roots(host: &Host) -> Option<Vec<PathBuf>> {
     let mut roots = vec![by_file(&fs::read(host.path("/etc/docker/daemon.json")))?];

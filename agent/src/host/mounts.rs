@@ -34,6 +34,11 @@ pub(crate) fn at(table: &str, at: &Path) -> Option<MountInfo> {
     rows(table).filter(|row| row.at == at).map(|row| row.info).last()
 }
 
+/// The mounts that this process sees.
+pub(crate) fn table(host: &super::Host) -> Vec<Row> {
+    rows(&super::text(host, "/proc/self/mountinfo")).collect()
+}
+
 /// All mounts, in the order in which they were made. Lines in another format are left out.
 pub fn rows(table: &str) -> impl Iterator<Item = Row> {
     table.lines().filter_map(row)

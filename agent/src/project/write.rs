@@ -51,6 +51,9 @@ struct Entry {
     after: Option<String>,
 }
 
+/// What each changed path has had before the deployment under way. None if it was free.
+pub type Replaced = BTreeMap<PathBuf, Option<Version>>;
+
 type Journal = BTreeMap<PathBuf, Entry>;
 
 struct Writer<'a> {
@@ -60,6 +63,10 @@ struct Writer<'a> {
 
 pub(super) fn pending(host: &Host, home: &Home) -> Result<BTreeMap<PathBuf, Option<String>>, Fault> {
     Ok(Writer { host, home }.journal()?.into_iter().map(|(path, entry)| (path, entry.after)).collect())
+}
+
+pub(super) fn replaced(host: &Host, home: &Home) -> Result<Replaced, Fault> {
+    Ok(Writer { host, home }.journal()?.into_iter().map(|(path, entry)| (path, entry.before)).collect())
 }
 
 /// Changes nothing if one path is not as the plan has seen it.
@@ -153,6 +160,7 @@ impl Writer<'_> {
         if !there.is_dir() {
             let content = site.content().map_err(fault(path))?;
             version.sha256 = sha256(&content);
+            version.bytes = there.len();
             self.store().write(&content_name(&version.sha256), &content)?;
             if *replaces == Replaces::Anything {
                 let name = path.strip_prefix(self.home.folder()).or(path.strip_prefix("/")).unwrap_or(path);

@@ -186,7 +186,7 @@ fn note_file(id: &Id) -> PathBuf {
 }
 
 fn look(id: &Id, host: &Host) -> Result<Observed, Fault> {
-    let text = host.read_text(note_file(id))?;
+    let text = host.read_text(host.note(note_file(id)))?;
     let note = text.and_then(|text| serde_json::from_str::<Note>(&text).ok());
     Ok(Observed { last: note.filter(|note| note.version == NOTE_VERSION) })
 }
@@ -195,7 +195,7 @@ fn write_record(id: &Id, end: Option<Receipt>, host: &Host) -> Result<(), Fault>
     let note = Note { version: NOTE_VERSION, run: id.run.clone(), end };
     let text = serde_json::to_vec(&note).map_err(|error| Fault::new(title(id), error))?;
     // The output may be secret, so only root can read the record.
-    host.write_private(&note_file(id), &text)
+    host.write_note(note_file(id), &text)
 }
 
 /// Runs a hook to its end and returns its exit code and output. The hook gets no input, and both its output streams are
@@ -258,9 +258,12 @@ pub fn run_to_success(
 
 /// Writes the script into a file that only its owner can read. The file is deleted when it is dropped.
 fn script_file(change: &Change) -> std::io::Result<tempfile::NamedTempFile> {
-    let mut file = tempfile::NamedTempFile::with_prefix("skep-hook-")?;
-    file.write_all(change.text.as_bytes())?;
-    Ok(file)
+    let write = |folder: &Path| {
+        let mut file = tempfile::NamedTempFile::with_prefix_in("skep-hook-", folder)?;
+        file.write_all(change.text.as_bytes()).map(|()| file)
+    };
+    // The disk may be full or read-only.
+    write(&std::env::temp_dir()).or_else(|error| write("/run".as_ref()).map_err(|_| error))
 }
 
 /// The program in the first line of a script, with its one argument, as the kernel reads it. `sh` if the line names

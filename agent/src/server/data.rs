@@ -7,14 +7,17 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use skep_docker::Container;
 
 use super::Streams;
 use super::measure::{self, Contents};
 use crate::backup::Installed;
+use crate::backup::engine::LocalEngine;
 use crate::backup::folders::is_folder;
 use crate::backup::peers::Holding;
 use crate::backup::volume::{Volume, VolumeKind};
-use crate::facts::projects::Projects;
+use crate::facts::projects::{ProjectContainer, Projects};
+use crate::host::failing::takes_writes;
 use crate::host::{Fault, Host, http};
 
 /// The input is a [`Question`], and the output is an [`Answer`].
@@ -105,7 +108,7 @@ fn answer(host: &Host, question: &Question) -> io::Result<Answer> {
         } else {
             Ok(BTreeMap::new())
         },
-        projects: answers.and_then(|()| Projects::read(host).with_containers(host).map_err(of_engine)),
+        projects: answers.and_then(|()| projects(host)),
         backups: Installed::read(host),
         holding: Holding::read(host),
         volumes,
@@ -114,14 +117,38 @@ fn answer(host: &Host, question: &Question) -> io::Result<Answer> {
 }
 
 fn volumes(host: &Host, question: &Question) -> Result<Vec<Volume>, Fault> {
-    let mut all = Volume::all(&get(host, "/volumes")?, &get(host, "/containers/json?all=true")?);
+    let mut all = if takes_writes(host) {
+        Volume::all(&get(host, "/volumes")?, &get(host, "/containers/json?all=true")?)
+    } else {
+        LocalEngine(host).volumes()?
+    };
     for (name, path) in question.shares.clone() {
         all.push(Volume { name, kind: VolumeKind::Share, path, ..Volume::default() });
     }
     Ok(all)
 }
 
+fn projects(host: &Host) -> Result<Projects, Fault> {
+    let noted = Projects::read(host);
+    if takes_writes(host) {
+        return noted.with_containers(host).map_err(of_engine);
+    }
+    let all = LocalEngine(host).containers()?;
+    Ok(Projects {
+        containers: Container::all(&all).filter_map(|one| ProjectContainer::of(&one)).collect(),
+        ..noted
+    })
+}
+
 fn sizes(host: &Host) -> Result<BTreeMap<String, u64>, Fault> {
+    if !takes_writes(host) {
+        let mut volumes = LocalEngine(host).volumes()?;
+        volumes.retain(|volume| !matches!(volume.kind, VolumeKind::Folder | VolumeKind::Elsewhere));
+        let size = |volume: Volume| {
+            Some((volume.name, measure::count(volume.path, u64::MAX, &|_| true).ok()?.bytes))
+        };
+        return Ok(volumes.into_iter().filter_map(size).collect());
+    }
     let usage = get(host, "/system/df?type=volume")?;
     Ok(skep_docker::Volume::all(&usage)
         .filter_map(|one| Some((one.name().to_owned(), one.bytes()?)))

@@ -1,6 +1,7 @@
 //! Whether the disks and devices of the nodes are there.
 
 use skep_docker::Spec;
+use skep_plan::cluster::failing;
 use skep_plan::cluster::hardware::{needed_disks, of_devices, of_disk};
 
 use crate::{Check, CheckInput, Family, Finding};
@@ -12,7 +13,8 @@ pub(crate) const HARDWARE: Check = Check {
     explanation: "USB disks drop out under load or with a weak supply, and a file system becomes read-only after an \
         error. The check compares fstab and the mount units with what is mounted. It is an error if that has happened \
         to a disk of the key `disks`, of the engine, of a share, or of a folder that a service binds. It is a warning \
-        if a device of the key `devices` is not connected, or if a container still has it from before a replug.",
+        if a device of the key `devices` is not connected, or if a container still has it from before a replug. \
+        A system disk that is read-only, full or damaged is an error too, and so is an engine that hangs.",
     examine,
 };
 
@@ -32,5 +34,8 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
             .map(|finding| finding.seen("/etc/fstab, mount units", "compared with what is mounted"))
             .collect::<Vec<_>>()
     });
-    disks.into_iter().chain(of_devices(case.view)).collect()
+    let boards = failing::findings(case.view).into_iter().map(|finding| {
+        finding.seen("the kernel, the engine, the last backup", "as `skep status` reads them")
+    });
+    boards.chain(disks).chain(of_devices(case.view)).collect()
 }

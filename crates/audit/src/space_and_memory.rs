@@ -4,7 +4,9 @@ use std::path::Path;
 
 use skep_agent::facts::Storage;
 use skep_agent::facts::inspection::space_and_memory::{Disk, RAM_LOG};
+use skep_agent::host::failing::Failing;
 use skep_base::words::size;
+use skep_plan::cluster::failing;
 use skep_plan::plan::storage::{self, LEAST_FILES};
 use skep_plan::rules::or_ok;
 
@@ -99,6 +101,9 @@ fn ram_log(bytes: u64) -> Option<Finding> {
 /// The worst problem of a file system.
 fn disk(subject: &InspectedHost<'_>, disk: &Disk) -> Option<Finding> {
     if let Some((cause, help)) = unwritable(disk) {
+        // A remount could spoil what is still readable.
+        let of_status = failing::of(subject.host).filter(|it| matches!(it, Failing::ReadOnly(_)));
+        let help = of_status.map_or(help, |it| failing::described(&subject.node.name, it).help());
         return Some(Finding::error(cause).remedy(help));
     }
     // If several directories need the same, `max_by_key` returns the last: in reverse, the first.

@@ -15,6 +15,22 @@ impl<'a> ContainerFile<'a> {
         text(&self.0["Name"]).trim_start_matches('/')
     }
 
+    /// The item that `/containers/json` would have for it in this state.
+    pub fn listed(self, state: &str) -> serde_json::Value {
+        let mounts =
+            Vec::from_iter(self.0["MountPoints"].as_object().into_iter().flat_map(|all| all.values()));
+        let config = &self.0["Config"];
+        serde_json::json!({
+            "Id": self.0["ID"], "Names": [self.0["Name"]], "Image": config["Image"], "Labels": config["Labels"],
+            "State": state, "Status": if state == "exited" { "Exited" } else { "Up" }, "Mounts": mounts,
+        })
+    }
+
+    /// How long it may take to stop, if it says so itself.
+    pub fn grace(self) -> Option<std::time::Duration> {
+        self.0["Config"]["StopTimeout"].as_u64().map(std::time::Duration::from_secs)
+    }
+
     /// Its service. None if it is not a task.
     pub fn service(self) -> Option<&'a str> {
         Labels(&self.0["Config"]["Labels"]).get(SERVICE)

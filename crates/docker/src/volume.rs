@@ -1,6 +1,9 @@
 //! The volumes of one engine.
 
-use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde_json::{Value, json};
 
 use crate::Labels;
 use crate::json::{items, text};
@@ -15,6 +18,11 @@ impl<'a> Volume<'a> {
     pub fn all(answer: &'a Value) -> impl Iterator<Item = Self> {
         let list = &answer["Volumes"];
         items(if list.is_array() { list } else { &answer["VolumeUsage"]["Items"] }).map(Self)
+    }
+
+    /// The answer to `/volumes` with these items.
+    pub fn list(items: Vec<Value>) -> Value {
+        json!({"Volumes": items})
     }
 
     /// Its name.
@@ -87,6 +95,13 @@ view! {
 }
 
 impl<'a> VolumeFile<'a> {
+    /// The item that `/volumes` would have for a volume with these options.
+    pub fn listed(self, name: &str, path: &Path, labels: &BTreeMap<String, String>) -> Value {
+        let device = Some(self.device()).filter(|device| !device.is_empty());
+        let options = json!({"type": self.file_system(), "o": self.mount_options(), "device": device});
+        json!({"Name": name, "Driver": "local", "Mountpoint": path.to_string_lossy(), "Labels": labels, "Options": options})
+    }
+
     /// The file system.
     pub fn file_system(self) -> &'a str {
         text(&self.0["MountType"])

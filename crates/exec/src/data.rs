@@ -1,5 +1,6 @@
 //! Asks a node about its data.
 
+use skep_agent::backup::old_copies;
 use skep_agent::host::Fault;
 use skep_agent::server::data::{Answer, COMMAND, Question};
 
@@ -9,4 +10,11 @@ use crate::fleet::HostSession;
 pub async fn ask(session: &HostSession, question: &Question) -> Result<Answer, Fault> {
     let printed = session.output_of_agent(COMMAND, &serde_json::json!(question).to_string()).await?;
     serde_json::from_str(&printed).map_err(|error| Fault::new(session.node(), error))
+}
+
+/// Lists or removes old copies.
+pub async fn old_copies(session: &HostSession, request: &old_copies::Request) -> old_copies::Answer {
+    let printed =
+        session.output_of_agent(old_copies::COMMAND, &serde_json::json!(request).to_string()).await?;
+    serde_json::from_str(&printed).map_err(|error| Fault::new(session.node(), error))?
 }

@@ -5,6 +5,7 @@ pub mod anonymous;
 mod binds;
 mod compose_files;
 mod data;
+mod failing;
 mod grace;
 mod hardware;
 pub(crate) mod image;
@@ -44,7 +45,7 @@ pub(crate) const OF_FILES: [FileSafeguard; 10] = [
 ];
 
 /// The safeguards that judge what any plan does to tasks. The first one adds pins, and the others see the forecast with them.
-pub(crate) const OF_TASKS: [TaskSafeguard; 18] = [
+pub(crate) const OF_TASKS: [TaskSafeguard; 19] = [
     data::judge,
     replaced_data::judge,
     unpinned::judge,
@@ -57,6 +58,7 @@ pub(crate) const OF_TASKS: [TaskSafeguard; 18] = [
     old_containers::judge,
     writer::judge,
     hardware::judge,
+    failing::judge,
     binds::judge,
     ports::judge,
     placed_files::judge,

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 use skep_inventory::model::NodeName;
 use skep_inventory::serve::names_service;
 
+use crate::image::{Image, without_digest};
+
 pub use self::standing::{ServiceRecord, Standing, fingerprint};
 
 /// What `skep serve` has deployed, as the swarm's config `skep-serve` stores it.
@@ -50,6 +52,12 @@ pub struct Ledger {
     /// Whether `skep undo` has changed hosts since the last `skep up`. Then they may lack any part of the inventory.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub undone: bool,
+    /// The image that `skep stack rollback --data` has taken from a service. No commit brings it back, until one has named another.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub rejected: BTreeMap<String, String>,
+    /// The image that the last commit names for a service which has failed to get it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub failed_images: BTreeMap<String, String>,
 }
 
 /// The result of the last commit.
@@ -101,6 +109,18 @@ pub enum ImageState {
 }
 
 impl Ledger {
+    /// What helps while the commit names a rejected image.
+    pub const AFTER_ROLLBACK: &str = "revert that commit or name a newer image, and push it; until then, `skep up` would deploy the bad image too";
+
+    /// Whether a commit must not give a service the image with this name.
+    pub fn rejects(&self, service: &str, written: &str) -> bool {
+        let name = |image: &str| {
+            Image::read(&if written.contains('@') { image.to_owned() } else { without_digest(image) })
+                .familiar()
+        };
+        self.rejected.get(service).is_some_and(|image| name(image) == name(written))
+    }
+
     /// Whether a pause names the service, its stack, or everything.
     pub fn is_paused(&self, stack: &str, service: &str) -> bool {
         self.paused.iter().any(|pattern| names_service(pattern, stack, service))

@@ -47,6 +47,8 @@ const FINDINGS: Gauge = ("findings", "The errors and warnings of the status.");
 const SPARE_MANAGERS: Gauge = ("spare_managers", "How many more managers may fail.");
 const NODE_UP: Gauge = ("node_up", "Whether the node is a ready member of the swarm.");
 const NODE_INFO: Gauge = ("node_info", "The role, the availability and the state of a member.");
+const NODE_ERRORS: Gauge =
+    ("node_errors", "The errors of the status that are about the node, such as a failing disk.");
 const WANTED: Gauge = ("service_wanted_tasks", "How many tasks should run.");
 const RUNNING: Gauge = ("service_running_tasks", "How many tasks run on nodes that are up.");
 const SHARE_UP: Gauge = ("share_up", "Whether the share answers all nodes that mount it.");
@@ -102,6 +104,11 @@ impl Gauges {
     fn add_status(&mut self, status: &Status) {
         self.set(FINDINGS, &[("severity", "error")], status.findings.len() as f64);
         self.set(FINDINGS, &[("severity", "warning")], status.warnings.len() as f64);
+        let members = status.health.nodes.iter().filter_map(|member| member.name.as_ref());
+        for node in members.chain(status.health.missing.iter().map(|node| &node.name)) {
+            let errors = status.findings.iter().filter(|error| error.nodes.contains(node));
+            self.set(NODE_ERRORS, &[("node", &node.0)], errors.count() as f64);
+        }
         for health in &status.services {
             let labels =
                 [("stack", health.stack.as_deref().unwrap_or_default()), ("service", &health.service)];
@@ -242,6 +249,7 @@ mod tests {
             [
                 r#"skep_findings{severity="error"} 0.0"#,
                 r#"skep_findings{severity="warning"} 0.0"#,
+                r#"skep_node_errors{node="n1"} 0.0"#,
                 "skep_reading_timestamp_seconds 0.0",
                 "skep_swarm_up 0.0",
                 r#"skep_volume_backup_freeze_seconds{node="n1",volume="/srv/a\"} 1\n\\"} 1.5"#,

@@ -10,6 +10,7 @@ use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::layout::Layout;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_stack::compose::ProjectService;
+use skep_stack::health::{Assessment, Condition};
 use skep_stack::image::without_digest;
 use skep_stack::pins;
 
@@ -23,8 +24,8 @@ pub const LABEL: &str = "skep.backup-before-update";
 pub struct Precaution {
     /// The service.
     pub service: String,
-    /// The image that it loses.
-    pub image: String,
+    /// The image that it loses. None if it fails with that one, so that no rollback leads back there.
+    pub image: Option<String>,
     /// The volumes and folders that it writes to. Their nodes know which of them get backups.
     pub volumes: Vec<String>,
     /// Those nodes.
@@ -48,7 +49,13 @@ impl Precaution {
             .chain(swarm.runs_on(running))
             .filter_map(|member| Some(member.inventory_name()?.into()))
             .collect();
-        Some(Self { service: running.name().to_owned(), image: spec.image().to_owned(), volumes, nodes })
+        let is_well = Assessment::of(running, swarm).health.condition < Condition::Stopped || spec.is_job();
+        Some(Self {
+            service: running.name().to_owned(),
+            image: is_well.then(|| spec.image().to_owned()),
+            volumes,
+            nodes,
+        })
     }
 
     /// The same for a service of a Compose project on this node.
@@ -63,7 +70,7 @@ impl Precaution {
         }
         Some(Self {
             service: running.name(),
-            image: running.image().to_owned(),
+            image: Some(running.image().to_owned()),
             volumes,
             nodes: [node.clone()].into(),
         })
@@ -71,7 +78,10 @@ impl Precaution {
 
     /// What each node does.
     pub fn job(&self) -> Job {
-        Job::BeforeUpdate(self.service.clone(), self.image.clone(), self.volumes.clone())
+        // Under the service's own name, such backups would push the good ones out.
+        let series =
+            if self.image.is_some() { self.service.clone() } else { format!("{} (failing)", self.service) };
+        Job::BeforeUpdate(series, self.image.clone().unwrap_or_default(), self.volumes.clone())
     }
 }
 
@@ -95,27 +105,40 @@ pub struct Saved<'c> {
     pub image: &'c str,
 }
 
-impl Catalog {
-    /// The backups from before the last update of a service, one for each volume.
-    pub fn saved_for(&self, service: &str) -> Vec<Saved<'_>> {
-        let mut all = Vec::new();
-        for (of, state) in &self.states {
-            for (volume, entry) in &state.volumes {
-                let saved = |snapshot| {
-                    Some(Saved {
-                        volume,
-                        of,
-                        snapshot,
-                        image: Snapshot::image_before_update(snapshot, service)?,
-                    })
-                };
-                all.extend(entry.history.iter().rev().find_map(saved));
-            }
+/// The backups from the last time that a service was well before an update, one for each volume. It runs `image` now.
+pub fn last_well<'c>(catalog: &'c Catalog, service: &str, image: &str) -> Vec<Saved<'c>> {
+    let mut all = Vec::new();
+    for (of, state) in &catalog.states {
+        for (volume, entry) in &state.volumes {
+            let saved = |snapshot| {
+                Some(Saved { volume, of, snapshot, image: Snapshot::image_before_update(snapshot, service)? })
+            };
+            all.extend(entry.history.iter().filter_map(saved));
         }
-        all.sort_by_key(|saved| std::cmp::Reverse(saved.snapshot.time));
-        let Some(newest) = all.first().copied() else { return all };
-        all.retain(|saved| saved.of == newest.of && saved.image == newest.image);
-        all
+    }
+    all.sort_by_key(|saved| std::cmp::Reverse(saved.snapshot.time));
+    let updates = Vec::from_iter(all.chunk_by(|one, other| one.of == other.of && one.image == other.image));
+    let mut chosen = match updates[..] {
+        [last, before, ..] if is_revert(&last[0], &before[0], image) => before.to_vec(),
+        [last, ..] => last.to_vec(),
+        [] => Vec::new(),
+    };
+    let mut seen = BTreeSet::new();
+    chosen.retain(|saved| seen.insert(saved.volume));
+    chosen
+}
+
+/// Whether the last update has only taken back the one before it, so that its backup has the data of the bad image.
+fn is_revert(last: &Saved<'_>, before: &Saved<'_>, image: &str) -> bool {
+    let has_its_tag_again = without_digest(before.image) == without_digest(image)
+        && without_digest(last.image) != without_digest(image);
+    (before.image == image || has_its_tag_again) && last.snapshot.generation == before.snapshot.generation
+}
+
+impl Catalog {
+    /// The same as [`last_well`], for the image that the service has now.
+    pub fn saved_for(&self, service: &str) -> Vec<Saved<'_>> {
+        last_well(self, service, self.image_of(service).unwrap_or_default())
     }
 
     /// The image of a service of the swarm or of a project.

@@ -11,6 +11,7 @@ use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::pins;
 use skep_stack::placement::eligible;
 
+use super::failing::flaw;
 use super::listing::{Row, RowState, row, rows};
 use super::out_of_reach::MissingHolder;
 use super::{Catalog, Whereabouts};
@@ -54,8 +55,11 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
     // A drained node still serves its shares.
     rows.retain(|row| departure != Departure::Drain || !row.volume.starts_with(SHARE));
     rows.retain(|row| departure != Departure::Drain || !catalog.is_unbound(&row.volume));
-    let is_free =
-        |other: &&NodeName| !nodes.contains(other) && catalog.member(other).is_some_and(Member::takes_tasks);
+    let is_free = |other: &&NodeName| {
+        !nodes.contains(other)
+            && catalog.failing(other).is_none()
+            && catalog.member(other).is_some_and(Member::takes_tasks)
+    };
     let other = |volume: &str| {
         let users = catalog.services(volume).into_iter().map(|service| pins::unpinned(service.spec()));
         let places = Vec::from_iter(users.map(|spec| eligible(&spec, &catalog.swarm.members)));
@@ -83,7 +87,11 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
         let is_plain = |volume: &String| {
             other(volume) == on && catalog.without(volume, Some(node)) == Whereabouts::InBackups
         };
-        let help = if own.iter().any(|row| leaving_holder(catalog, row).is_some()) {
+        let help = if let Some(help) =
+            catalog.help_while_it_runs(node).filter(|_| departure != Departure::Replacement)
+        {
+            help
+        } else if own.iter().any(|row| leaving_holder(catalog, row).is_some()) {
             format!(
                 "to keep them, stop here and switch {node} on; otherwise `skep status` then names what is left"
             )
@@ -120,7 +128,7 @@ fn described(catalog: &Catalog, row: &Row) -> String {
         None if may_have_backup(catalog, row) => "backup unknown: the target cannot be read".to_owned(),
         None => "no backup".to_owned(),
     };
-    format!("{} ({backup})", row.volume)
+    format!("{} ({backup}{})", row.volume, flaw(catalog.entry(&row.node, &row.volume)))
 }
 
 /// The node of a row, if the backups of that volume leave with it.

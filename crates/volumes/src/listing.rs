@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::Serialize;
 use skep_agent::backup::folders::{is_folder, rule_for};
 use skep_agent::backup::volume::{Volume, VolumeKind};
-use skep_agent::backup::{Entry, Presence, Snapshot};
+use skep_agent::backup::{Entry, Presence, Snapshot, unreadable};
 use skep_inventory::backup::VolumeRule;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
@@ -188,6 +188,7 @@ pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowSt
     let entry = catalog.entry(node, volume).cloned().unwrap_or_default();
     let is_copied_since = |ran| entry.backup.as_ref().is_some_and(|last| last.time > ran);
     let of_run = catalog.states.get(node).filter(|it| state == RowState::Current && !is_copied_since(it.ran));
+    let incomplete = unreadable::in_entry(&entry).map(|files| format!("it lacks the unreadable {files}"));
     let failure = entry.failure.or_else(|| of_run?.failure.clone());
     let place = catalog.member(node).and_then(|member| catalog.place(member, volume));
     Row {
@@ -201,7 +202,7 @@ pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowSt
             || rule_for(&catalog.rules, volume).is_some_and(|rule| !rule.is_copied()),
         binds: catalog.volume(node, volume).and_then(|own| own.binds.clone()),
         standby: None,
-        failure: failure.map(|fault| fault.cause),
+        failure: incomplete.or(failure.map(|fault| fault.cause)),
         unfinished: place.and_then(|place: Place| place.unfinished(volume)),
         current_on: if state == RowState::OldCopy { catalog.current(volume) } else { Vec::new() },
     }

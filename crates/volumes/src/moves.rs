@@ -18,6 +18,7 @@ use skep_stack::local_files::written_folders;
 use skep_stack::pins;
 
 use super::catalog::{ADD_BACKUP, NO_BACKUP, only};
+use super::failing::left_by_move;
 use super::hold::Hold;
 use super::{Catalog, Repositories, step};
 
@@ -106,7 +107,8 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         catalog.check_ready(node)?;
         hold.check_stop(node, wanted.force)?;
     }
-    catalog.check_holder(from)?;
+    catalog.check_any_holder(from)?;
+    catalog.check_sound(to)?;
     if !new.takes_tasks() {
         return Err(Finding::of(
             to,
@@ -129,13 +131,26 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
     steps.extend([step(from, BackupAction::AwaitStop { volumes: volumes.clone() }), copy(from)]);
     steps.extend(transfer(catalog, volumes, from, to));
     steps.extend(catalog.begin(to, volumes).into_iter().chain([hold.relabel(new, Some(Place::Here))]));
-    steps.extend(hold.await_services().into_iter().chain([copy(to)]));
-    steps
-        .extend(volumes.iter().map(|volume| step(from, BackupAction::RemoveCopy { volume: volume.clone() })));
+    steps.extend(hold.await_services());
+    steps.extend(end_of_old_copies(catalog, volumes, std::slice::from_ref(from), to));
     steps.push(hold.relabel(old, None));
     let mut plan = Plan::of(PhaseName::Backup, steps);
     plan.warn(hold.services.iter().filter_map(|service| paths_that_stay(service, volumes, from)));
+    plan.warn(volumes.iter().filter_map(|volume| left_by_move(catalog, volume, from)));
     Ok(plan)
+}
+
+/// An old copy only goes once the new one has a backup. One on a read-only disk stays.
+fn end_of_old_copies(catalog: &Catalog, volumes: &[String], old: &[NodeName], to: &NodeName) -> Vec<Step> {
+    let purpose =
+        if old.iter().all(|from| catalog.is_read_only(from)) { Purpose::Arrived } else { Purpose::Move };
+    let mut steps = vec![step(to, BackupAction::Copy { volumes: volumes.to_vec(), purpose })];
+    for from in old.iter().filter(|from| catalog.ready.contains(from) && !catalog.is_read_only(from)) {
+        steps.extend(
+            volumes.iter().map(|volume| step(from, BackupAction::RemoveCopy { volume: volume.clone() })),
+        );
+    }
+    steps
 }
 
 /// If the label has gone with a node, only that node's repository shows whether the other copies are old.
@@ -210,7 +225,8 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
             Err(Finding::of(&from, format!("{from} has no {volume}"), restore))
         }
         None => {
-            Err(Finding::of(&from, format!("{from} has {volume}, but skep cannot read that node"), restore))
+            let help = catalog.help_while_it_runs(&from).unwrap_or(restore);
+            Err(Finding::of(&from, format!("{from} has {volume}, but skep cannot read that node"), help))
         }
     }
 }
@@ -272,14 +288,14 @@ fn finish(
         hold.services.iter().any(|one| !catalog.swarm.tasks_of(one).any(|task| catalog.swarm.runs(task)));
     steps.extend(hold.await_services().filter(|_| is_down || was_held || !left.is_empty()));
     if !left.is_empty() {
-        steps.push(step(to, BackupAction::Copy { volumes: volumes.to_vec(), purpose: Purpose::Move }));
+        steps.extend(end_of_old_copies(
+            catalog,
+            volumes,
+            &Vec::from_iter(left.iter().map(|old| old.name().into())),
+            to,
+        ));
     }
-    for old in left {
-        let from = &NodeName::from(old.name());
-        let copies = volumes.iter().filter(|_| catalog.ready.contains(from));
-        steps.extend(copies.map(|volume| step(from, BackupAction::RemoveCopy { volume: volume.clone() })));
-        steps.push(hold.relabel(old, None));
-    }
+    steps.extend(left.into_iter().map(|old| hold.relabel(old, None)));
     steps
 }
 

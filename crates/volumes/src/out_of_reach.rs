@@ -73,6 +73,13 @@ impl Catalog {
         Err(Finding::of(holder, format!("{holder} keeps the backups of {of}, and is down"), help))
     }
 
+    /// The same for a new backup, which another holder can take.
+    pub(super) fn check_any_holder(&self, of: &NodeName) -> Result<(), Finding> {
+        let can_stand_in =
+            |other: &NodeName| other != of && self.ready.contains(other) && self.failing(other).is_none();
+        if self.holder_of.values().any(can_stand_in) { Ok(()) } else { self.check_holder(of) }
+    }
+
     /// The notes of the holders count too, if the repositories were not read.
     fn newest_known(&self, volume: &str) -> Option<(&NodeName, &Snapshot)> {
         let unread = self.on_holders.keys().filter(|of| !self.states.contains_key(of));

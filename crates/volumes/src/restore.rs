@@ -18,6 +18,7 @@ use skep_stack::pins;
 
 pub use self::routes::routes;
 pub use self::routes::source_of;
+use super::failing::{newer_copy, shrunk_backup};
 use super::hold::Hold;
 use super::snapshots::Listed;
 use super::{Catalog, Whereabouts, step};
@@ -118,6 +119,10 @@ fn groups(catalog: &Catalog, backups: Vec<Backup>) -> Vec<Vec<Backup>> {
 fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec<Step>, Finding> {
     let on = &group[0].0.on;
     catalog.check_ready(on)?;
+    // A node with errors may need its own backup.
+    if catalog.failing(on).is_some_and(|failing| failing.stops_writes() || group[0].0.of != *on) {
+        catalog.check_sound(on)?;
+    }
     let mut fetches = Vec::new();
     let mut swaps = Vec::new();
     for (route, snapshot) in group {
@@ -185,7 +190,7 @@ fn destination(
     };
     match catalog.volume(on, &name).map(|volume| volume.kind) {
         Some(_) if wanted.into.is_some() => {
-            let help = format!("choose another name, or remove it: `skep ssh {on} docker volume rm {name}`");
+            let help = format!("choose another name, or remove it: `skep volume rm {name} --limit {on}`");
             Err(Finding::of(on, format!("{on} has a volume {name} already"), help))
         }
         Some(VolumeKind::Elsewhere) => Err(Finding::of(
@@ -271,7 +276,9 @@ pub(super) fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<
 
 /// Why a service may not work with the restored files.
 fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Vec<Finding> {
-    let (Route { volume, on, .. }, mut doubts) = (route, Vec::new());
+    let Route { volume, on, .. } = route;
+    let mut doubts =
+        Vec::from_iter(newer_copy(catalog, route).into_iter().chain(shrunk_backup(catalog, route, snapshot)));
     let left_out = catalog.entry(&route.of, volume).and_then(|entry| entry.left_out.as_ref());
     let left_out = left_out.into_iter().flatten().map(|inner| format!("{volume}/{}", inner.display()));
     let is_restored = |name: &String| group.iter().any(|(route, _)| route.volume == *name);

@@ -6,7 +6,8 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, Zoned};
 use serde_json::Value;
-use skep_agent::backup::places::{GENERATION_TAG, IMAGE_TAG, volume_tag};
+use skep_agent::backup::owner::Tagged;
+use skep_agent::backup::places::{FREEZE_TAG, GENERATION_TAG, IMAGE_TAG, volume_tag};
 use skep_docker::text;
 use skep_inventory::model::NodeName;
 use skep_plan::plan::backup::Chosen;
@@ -38,9 +39,11 @@ impl Listed {
         let read = |snapshot: &Value| {
             let tags = || snapshot["tags"].as_array().into_iter().flatten().map(text);
             tags().find(|tag| *tag == own)?;
+            let of_freeze = tags()
+                .find_map(|tag| Timestamp::from_second(tag.strip_prefix(FREEZE_TAG)?.parse().ok()?).ok());
             Some(Self {
                 id: text(&snapshot["id"]).to_owned(),
-                time: text(&snapshot["time"]).parse::<Timestamp>().ok()?.to_zoned(zone.clone()),
+                time: of_freeze.or_else(|| text(&snapshot["time"]).parse().ok())?.to_zoned(zone.clone()),
                 image: tags().find_map(|tag| tag.strip_prefix(IMAGE_TAG)).map(str::to_owned),
                 repository: None,
                 generation: tags().find_map(|tag| tag.strip_prefix(GENERATION_TAG)?.parse().ok()),
@@ -138,6 +141,13 @@ pub fn one_history(own: Vec<Listed>, mut others: Vec<Listed>) -> Vec<Listed> {
         one.generation.unwrap_or(0) == newest
     });
     all
+}
+
+/// The snapshot of a volume that was made in the same freeze as the one with this ID.
+pub fn of_same_freeze<'t>(all: &'t [Tagged], id: &str, volume: &str) -> Option<&'t Tagged> {
+    let freeze =
+        all.iter().find(|one| one.id.starts_with(id))?.tags.iter().find(|tag| tag.starts_with(FREEZE_TAG))?;
+    all.iter().find(|one| one.has(freeze) && one.has(&volume_tag(volume)))
 }
 
 /// The backup that the user means. Without a moment, that is the one which the node knows as its newest: a snapshot

@@ -56,6 +56,7 @@ enum Obstacle {
     Device(String),
     Constraint(String),
     Architecture,
+    Failing,
     TakesNoTasks,
 }
 
@@ -225,11 +226,18 @@ Obstacle::Image if !self.has_exact_images() => format!("no registry has named th
             Obstacle::Device(_) => format!("plug such a device into {node}, list it under its `devices`, and run `skep up`"),
             Obstacle::Constraint(_) => "take that constraint out, or let a second node meet it; the pin keeps the service with its data".to_owned(),
             Obstacle::Architecture => "use an image for both architectures".to_owned(),
-            Obstacle::TakesNoTasks => format!("switch {node} on, or run `skep node activate {node}`"),
+            Obstacle::Failing => format!("`skep status` names the cure for {node}"),
+Obstacle::TakesNoTasks => format!("switch {node} on, or run `skep node activate {node}`"),
         }
     }
 
     fn obstacle(&self, member: &Member) -> Option<Obstacle> {
+        let node = &member.name().into();
+        if self.catalog.failing(node).is_some()
+            || self.catalog.readiness.get(node).is_some_and(|own| own.is_failing)
+        {
+            return Some(Obstacle::Failing);
+        }
         if !member.takes_tasks() {
             return Some(Obstacle::TakesNoTasks);
         }
@@ -339,6 +347,7 @@ impl fmt::Display for Obstacle {
             Self::Device(service) => write!(f, "lacks the device of {service}"),
             Self::Constraint(text) => write!(f, "does not meet `{text}`"),
             Self::Architecture => write!(f, "has another architecture than the image"),
+            Self::Failing => write!(f, "is failing"),
             Self::TakesNoTasks => write!(f, "takes no tasks"),
         }
     }

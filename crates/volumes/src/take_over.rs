@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skep_agent::backup::Snapshot;
+use skep_agent::backup::{Entry, Snapshot};
 use skep_base::words::{list, typed_word};
 use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::{Inventory, NodeName};
@@ -12,6 +12,7 @@ use skep_plan::cluster::volume_labels::Place;
 use skep_stack::pins;
 use skep_stack::workloads::{self, Workload};
 
+use super::failing::flaw;
 use super::restore::{self, Restore, Route};
 use super::standby::Standby;
 use super::{Catalog, Whereabouts};
@@ -52,7 +53,7 @@ pub fn refusal(catalog: &Catalog, lost: &NodeName, answers: bool) -> Option<Find
     let services = volumes.iter().flat_map(|volume| catalog.services(volume)).map(Service::name);
     let services = list(&Vec::from_iter(BTreeSet::from_iter(services)));
     let is_member = catalog.member(lost).is_some_and(|member| !member.is_down());
-    let (message, help) = match (answers, is_member) {
+    let (message, help) = match (answers, is_member || catalog.is_read_only(lost)) {
         (false, false) => return None,
         (true, true) => (
             format!("{lost} answers, and has newer data of {services} than any copy"),
@@ -122,7 +123,11 @@ impl Catalog {
 
     /// A node's newest backup of a volume, as its state or its holder has it.
     pub(super) fn newest_copy(&self, node: &NodeName, volume: &str) -> Option<&Snapshot> {
-        self.entry(node, volume).or_else(|| self.on_holders.get(node)?.1.volumes.get(volume))?.backup.as_ref()
+        self.noted_entry(node, volume)?.backup.as_ref()
+    }
+
+    fn noted_entry(&self, node: &NodeName, volume: &str) -> Option<&Entry> {
+        self.entry(node, volume).or_else(|| self.on_holders.get(node)?.1.volumes.get(volume))
     }
 
     fn can_take_over(&self, lost: &NodeName, volume: &str) -> bool {
@@ -140,7 +145,7 @@ impl Catalog {
 
     fn age_of_copy(&self, lost: &NodeName, volume: &str) -> String {
         match self.newest_copy(lost, volume) {
-            Some(copy) => age(copy, self.now),
+            Some(copy) => age(copy, self.now) + &flaw(self.noted_entry(lost, volume)),
             None if self.on_holders.contains_key(lost) => "none".to_owned(),
             None => "`skep volume ls` shows its age".to_owned(),
         }

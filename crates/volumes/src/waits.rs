@@ -16,7 +16,10 @@ pub fn help_for_waiting(service: &Service, catalog: &Catalog) -> Option<(String,
     let free = fitting.iter().copied().find(|node| node.takes_tasks());
     let other = free.map_or("NODE", Member::name);
     pins::of(spec).iter().find_map(|volume| {
-        if let Some(Absence { awaited, help }) = catalog.absence(volume) {
+        if let Some(Absence { awaited, help }) = catalog
+            .absence(volume)
+            .or_else(|| catalog.absence_on_failing_board(volume, &catalog.home(volume)?))
+        {
             return Some((format!("it waits for {awaited}"), help));
         }
         let (word, home) = (typed_word(volume), catalog.home(volume)?);

@@ -26,6 +26,13 @@ impl Catalog {
             return None;
         }
         let on_member = |node: &NodeName| self.member(node).is_some_and(|member| !member.is_down());
+        if let Some(absence) = home
+            .iter()
+            .filter(|home| !on_member(home))
+            .find_map(|home| self.absence_on_failing_board(volume, home))
+        {
+            return Some(absence);
+        }
         let (awaited, help) = match self.whereabouts(volume) {
             Whereabouts::OnItsNode(node) if on_member(&node) => return None,
             Whereabouts::OnItsNode(node) | Whereabouts::OnOtherNode(node) if !on_member(&node) => {
@@ -95,17 +102,20 @@ impl Catalog {
 
     /// A node that can run the services of a volume.
     pub(super) fn other_node(&self, volume: &str, but: Option<&NodeName>) -> String {
-        let users = Vec::from_iter(self.services(volume).into_iter().map(|it| it.spec()));
-        let fits = self
-            .swarm
-            .members
-            .iter()
-            .filter(|member| member.takes_tasks() && new_place::allows(member, users.iter().copied()));
-        let names = fits.map(Member::name).filter(|name| but.is_none_or(|but| but.0 != *name));
+        let fits = self.swarm.members.iter().filter(|member| self.allows(volume, member));
+        let names = fits
+            .map(Member::name)
+            .filter(|name| but.is_none_or(|but| but.0 != *name) && self.failing(&(*name).into()).is_none());
         names
             .min_by_key(|name| (self.layout.missing_disk(volume, name).is_some(), *name))
             .unwrap_or("NODE")
             .to_owned()
+    }
+
+    /// Whether the services of a volume can start on a member, once their data are there.
+    pub(super) fn allows(&self, volume: &str, member: &Member) -> bool {
+        member.takes_tasks()
+            && new_place::allows(member, self.services(volume).into_iter().map(|it| it.spec()))
     }
 
     /// The command that starts the services of a volume with the best data that exist without the node `lost`.

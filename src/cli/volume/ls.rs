@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use skep_agent::backup::Snapshot;
 use skep_agent::backup::folders::is_folder;
-use skep_base::words::{list, shortened, small_size};
+use skep_agent::backup::places::SETTINGS;
+use skep_base::words::{list, shortened, small_size, typed_word};
 use skep_event::Command;
 use skep_exec::apply::backup::counted;
 use skep_inventory::model::NodeName;
@@ -143,6 +144,7 @@ fn print_warnings(connections: Connections<'_>, catalog: &Catalog) {
         .chain(shrunk)
         .chain(Standby::all(catalog).iter().filter_map(Standby::warning))
         .chain(lacking_targets(connections))
+        .chain(old_repositories(connections))
         .chain(folders::warning(specs, connections.run.inventory))
     {
         printer.note(&finding(Level::Warning, &warning, printer.stderr()));
@@ -150,6 +152,25 @@ fn print_warnings(connections: Connections<'_>, catalog: &Catalog) {
     if connections.run.inventory.backup.is_none() {
         printer.note("the inventory has no `backup`, so nothing is copied");
     }
+}
+
+/// A holder that was given up may come back with the only older backups.
+fn old_repositories(connections: Connections<'_>) -> Vec<Finding> {
+    let mut all = Vec::new();
+    for (node, host) in &connections.fleet.hosts {
+        for path in &host.facts.surroundings.holding.set_aside {
+            let word = typed_word(path);
+            let help = format!(
+                "on {node}, `restic -r {word} -p {SETTINGS}/password snapshots` lists them; `skep volume rm {word} --limit {node}` removes them"
+            );
+            all.push(Finding::warning_of(
+                node,
+                format!("{node} has older backups in {path}, which skep no longer uses"),
+                help,
+            ));
+        }
+    }
+    all
 }
 
 /// The table shows one target. Another one has nothing until the next backup.
@@ -212,7 +233,7 @@ fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
             None => "its node does not answer".to_owned(),
         }),
         (.., RowState::SetAside) => {
-            "replaced files; if you do not need them, `docker volume rm` frees them".into()
+            "replaced files; if you do not need them, `skep volume rm --old` frees them".into()
         }
         (.., RowState::Anonymous) => {
             "anonymous: not copied, and lost with its task unless its service names it".into()
@@ -278,14 +299,22 @@ async fn backups(
     for (node, listed, has_shrunk) in &all {
         // A node that has come back copies the files that it had.
         newest_generation = newest_generation.max(listed.generation);
+        let lacking = backups.lacking(listed);
         let is_outranked = listed.generation < newest_generation;
         let (Listed { id, time, image, .. }, (bytes, files)) = (listed, listed.contents.unzip());
         if printer.json() {
             printer.result(
-                &json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk, "generation": listed.generation}).to_string(),
+                &json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk, "generation": listed.generation, "lacks": lacking}).to_string(),
             );
         }
         let image = image.as_deref().and_then(|image| image.split('@').next()).unwrap_or_default();
+        let note = if *has_shrunk {
+            "much smaller than the one before"
+        } else if is_old(node) || is_outranked {
+            "of a copy that is not in use"
+        } else {
+            ""
+        };
         table.row(vec![
             listed.shown_time().into(),
             format!("{id:.8}").into(),
@@ -294,13 +323,7 @@ async fn backups(
             files.map(|files| files.to_string()).unwrap_or_default().into(),
             image.into(),
             Cell::new(
-                if *has_shrunk {
-                    "much smaller than the one before"
-                } else if is_old(node) || is_outranked {
-                    "of a copy that is not in use"
-                } else {
-                    ""
-                },
+                lacking.map_or(note.to_owned(), |files| format!("incomplete: lacks {files}")),
                 Tone::Warn,
             ),
         ]);

@@ -6,13 +6,14 @@ use jiff::Zoned;
 use serde_json::Value;
 use skep_agent::backup::owner::Tagged;
 use skep_agent::backup::places::repository_name;
+use skep_agent::backup::{stand_in, unreadable};
 use skep_agent::host::Fault;
 use skep_base::words::{count, typed_word};
 use skep_exec::apply::backup::listed_snapshots;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
 use skep_volumes::restore::Route;
-use skep_volumes::snapshots::{Listed, Moment, one_history, pick};
+use skep_volumes::snapshots::{Listed, Moment, of_same_freeze, one_history, pick};
 use skep_volumes::{Catalog, vanished};
 
 use super::catalog;
@@ -51,6 +52,8 @@ impl<'a> Backups<'a> {
     /// Those that a node has made, also under its earlier names. The oldest comes first.
     pub(crate) async fn of(&mut self, node: &NodeName, volume: &str) -> Result<Vec<Listed>, Fault> {
         let (state, mut all) = (self.catalog.states.get(node), Vec::new());
+        let newest_in = state.and_then(|state| state.volumes.get(volume)?.backup.as_ref()?.node.as_ref());
+        let needed = newest_in.filter(|name| stand_in::of_repository(name).is_some()).unwrap_or(&node.0);
         for name in [&node.0].into_iter().chain(state.into_iter().flat_map(|state| &state.earlier)) {
             let repository = NodeName(repository_name(name, self.target));
             if !self.read.contains_key(&repository) {
@@ -69,7 +72,11 @@ impl<'a> Backups<'a> {
                     all.retain(|one| own.as_ref().is_none_or(|own| own.iter().any(|it| it.id == one.id)));
                     all
                 }
-                Err(fault) if *name == node.0 => return Err(fault.clone()),
+                Err(fault) if name == needed => return Err(fault.clone()),
+                Err(fault) if *name == node.0 => {
+                    self.connections.run.unread.failed(&format!("the older backups of {node}"), fault);
+                    Vec::new()
+                }
                 // The user may have removed the repository of an earlier name.
                 Err(_) => Vec::new(),
             };
@@ -87,6 +94,35 @@ impl<'a> Backups<'a> {
         }
         all.sort_by_key(|listed| listed.time.timestamp());
         Ok(all)
+    }
+
+    /// The files that a backup lacks, because its node could not read them.
+    pub(crate) fn lacking(&self, backup: &Listed) -> Option<String> {
+        unreadable::in_snapshot(&self.repositories().flatten().find(|one| one.id == backup.id)?)
+    }
+
+    /// The warnings about a backup that is incomplete, or whose repository is known to be damaged.
+    pub(super) fn flaws(&self, Route { volume, of, .. }: &Route, backup: &Listed) -> Vec<Finding> {
+        let damage = self.catalog.states.get(of).and_then(|state| state.damage.as_ref());
+        let damaged = damage.map(|fault| format!("this backup of {volume} may be damaged: {fault}"));
+        let incomplete = self
+            .lacking(backup)
+            .map(|files| format!("this backup of {volume} lacks what {of} could not read: {files}"));
+        let help = format!(
+            "`skep volume ls {}` lists older ones, from which `--path` restores single files",
+            typed_word(volume)
+        );
+        damaged.into_iter().chain(incomplete).map(|message| Finding::warning(message).remedy(&help)).collect()
+    }
+
+    /// An ID names all volumes of its freeze.
+    fn in_same_freeze(&self, moment: &Moment, volume: &str) -> Option<Moment> {
+        let Moment::Id(id) = moment else { return None };
+        self.repositories().find_map(|all| Some(Moment::Id(of_same_freeze(&all, id, volume)?.id.clone())))
+    }
+
+    fn repositories(&self) -> impl Iterator<Item = Vec<Tagged>> {
+        self.read.values().flatten().map(Tagged::all)
     }
 
     /// The backup that the user means. An earlier one may be from a node that had the volume before, unless they name a node.
@@ -122,7 +158,8 @@ impl<'a> Backups<'a> {
         if all.is_empty() {
             return Err(vanished::refusal(self.catalog, route));
         }
-        pick(&all, moment, newest, &Zoned::now()).cloned().ok_or_else(|| {
+        let sibling = moment.and_then(|moment| self.in_same_freeze(moment, volume));
+        pick(&all, sibling.as_ref().or(moment), newest, &Zoned::now()).cloned().ok_or_else(|| {
             let help = format!("`skep volume ls {}` lists them", typed_word(volume));
             Finding::new(&[], format!("{of} has no such backup of {volume}"), help)
         })

@@ -11,6 +11,7 @@ use skep_exec::apply::backup::{held_snapshots, stored_states};
 use skep_exec::data;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::failing;
 use skep_volumes::sources::{Asked, Sources};
 pub(crate) use skep_volumes::sources::{History, Sizes, Wanted};
 use skep_volumes::{Catalog, Repositories, listing};
@@ -32,8 +33,13 @@ pub(crate) async fn read_for(connections: Connections<'_>, wanted: &Wanted<'_>) 
             None => Ok(SwarmSnapshot::default()),
         }
     };
-    let has_engine =
-        |node: &NodeName| connections.fleet.hosts.get(node).is_some_and(|host| host.engine().is_some());
+    let has_engine = |node: &NodeName| {
+        connections
+            .fleet
+            .hosts
+            .get(node)
+            .is_some_and(|host| host.engine().is_some() || failing::stops_writes(host))
+    };
     let mut sources = sources(connections, SwarmSnapshot::default(), *wanted);
     let ((), swarm) = join(ask_nodes(connections, &mut sources, has_engine), swarm).await;
     sources.swarm = connections.run.unread.labels(swarm).unwrap_or_default();
@@ -158,7 +164,8 @@ pub(crate) async fn confirm_backups(
 
 /// A node that can read the repositories. One whose last run has worked comes first.
 pub(crate) fn reader<'f>(connections: Connections<'f>) -> Option<&'f HostSession> {
-    let hosts =
-        connections.fleet.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.backup.as_ref()?)));
-    connections.fleet.sessions.get(hosts.min_by_key(|(_, has)| has.state.failure.is_some())?.0)
+    let hosts = connections.fleet.hosts.iter().filter_map(|(node, host)| {
+        Some((failing::stops_writes(host), host.facts.backup.as_ref()?.state.failure.is_some(), node))
+    });
+    connections.fleet.sessions.get(hosts.min()?.2)
 }

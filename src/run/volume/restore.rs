@@ -102,6 +102,7 @@ pub(super) async fn choose(
             Err(refusal) => Err(refusal),
         });
     }
+    warnings.extend(chosen.iter().flatten().flat_map(|(route, listed)| backups.flaws(route, listed)));
     (chosen, warnings)
 }
 

@@ -3,13 +3,17 @@
 use std::time::Duration;
 
 use skep_event::Command;
+use skep_exec::apply::ledger;
+use skep_exec::apply::stack::Manager;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan};
+use skep_stack::image::without_digest;
 use skep_stack::image_needs::{Need, Needs};
+use skep_stack::ledger::{ImageState, Ledger};
 use skep_stack::project::{earlier, images};
 use skep_volumes::Catalog;
-use skep_volumes::before_update::{Saved, go_back, with_images};
+use skep_volumes::before_update::{Saved, go_back, last_well, with_images};
 use skep_volumes::restore::{self, Restore, Route};
 use skep_volumes::snapshots::{Listed, Moment};
 
@@ -50,22 +54,78 @@ pub(crate) async fn run(
         return Ok(flow.end().await);
     }
     let image_of = |service: &str| catalog.image_of(service).map(str::to_owned);
-    let (plan, needs) = match saved(flow.connections(), &catalog, &names, image_of) {
+    let saved = saved(flow.connections(), &catalog, &names, image_of);
+    let rejected = rejected(&catalog, saved.as_deref().unwrap_or_default(), image_of);
+    let (plan, needs) = match saved {
         Ok(saved) => plan(flow.connections(), &catalog, &saved).await,
         Err(refusal) => (Plan::refused(vec![refusal]), Needs::new()),
     };
     if let Some(agreed) = execute::propose(&mut flow, DO_THIS, |_| plan).await {
         if let Some(manager) = manager::of(&flow.run, &flow.fleet)
-            && let Err(failure) = Box::pin(ensure(flow.connections(), &manager, needs)).await
+            && let Err(failure) = Box::pin(prepare(&flow, &manager, needs, &rejected)).await
         {
             flow.run.print_failure(&failure);
             flow.halt = Some(Halt::Failed);
         } else {
             execute::steps(&mut flow, &agreed).await;
+            // A poll may have seen the bad image still running.
+            if let Some(manager) = manager::of(&flow.run, &flow.fleet) {
+                reject(&flow, &manager, &rejected).await?;
+            }
             driver::follow_data(&mut flow).await;
         }
     }
     Ok(flow.end().await)
+}
+
+async fn prepare(
+    flow: &Workflow<'_>,
+    manager: &Manager,
+    needs: Needs,
+    rejected: &Rejected,
+) -> Result<(), Failure> {
+    ensure(flow.connections(), manager, needs).await?;
+    reject(flow, manager, rejected).await
+}
+
+/// Each service with the image that it loses. None if it keeps its tag, as after a failed update that has gone back by itself.
+type Rejected = Vec<(String, Option<String>)>;
+
+/// A commit keeps the image of a tag, so a newer one of the same tag is left to the rules of `serve.images`.
+fn rejected(
+    catalog: &Catalog,
+    saved: &[(&str, Saved<'_>)],
+    image_of: impl Fn(&str) -> Option<String>,
+) -> Rejected {
+    let lost = |(service, saved): &(&str, Saved<'_>)| {
+        let written = catalog.swarm.service(service).and_then(|own| own.spec().written_image());
+        let is_named = |image: &String| {
+            written.is_some_and(|name| name.contains('@'))
+                || without_digest(image) != without_digest(saved.image)
+        };
+        ((*service).to_owned(), image_of(service).filter(|image| image != saved.image && is_named(image)))
+    };
+    saved.iter().map(lost).collect()
+}
+
+/// Keeps `skep serve` from deploying them again.
+async fn reject(flow: &Workflow<'_>, manager: &Manager, rejected: &Rejected) -> Result<(), Failure> {
+    if flow.run.inventory.serve.is_some() && !rejected.is_empty() {
+        let note = |ledger: &mut Ledger| {
+            for (service, lost) in rejected {
+                let image = lost.clone().or_else(|| ledger.failed_images.get(service).cloned());
+                // With this state, the newest image of its tag is left to the user.
+                if let Some(record) =
+                    ledger.images.get_mut(service).filter(|it| matches!(it.state, ImageState::Failed(_)))
+                {
+                    record.state = ImageState::Deployed;
+                }
+                ledger.rejected.extend(image.map(|image| (service.clone(), image)));
+            }
+        };
+        ledger::change(manager.api(), note).await?;
+    }
+    Ok(())
 }
 
 /// The project stays down between the restore and the deployment, so neither image sees the other's data.
@@ -99,11 +159,15 @@ async fn of_project(
         plan.steps().map(|(_, step)| step.clone()).filter(|step| !is_its_start(&step.action)).collect();
     plan.phases = Plan::of(PhaseName::Backup, steps).phases;
     let manager = manager::of(&flow.run, &flow.fleet).ok_or_else(|| Failure::failed("no manager answers"))?;
-    if execute::if_agreed(flow, DO_THIS, |_| plan).await {
+    let Some(agreed) = execute::propose(flow, DO_THIS, |_| plan).await else { return Ok(()) };
+    reject(flow, &manager, &rejected(catalog, &saved, image_of)).await?;
+    execute::steps(flow, &agreed).await;
+    if flow.is_well() {
         let swarm = manager.snapshot().await?;
         if !rollback::deploy(flow, (&manager, &swarm), project, version, None, limit).await? {
             flow.halt = Some(Halt::Failed);
         }
+        reject(flow, &manager, &rejected(catalog, &saved, image_of)).await?;
     }
     Ok(())
 }
@@ -117,7 +181,7 @@ fn saved<'c>(
 ) -> Result<Vec<(&'c str, Saved<'c>)>, Finding> {
     let mut all = Vec::new();
     for service in services {
-        let saved = catalog.saved_for(service);
+        let saved = last_well(catalog, service, &image_of(service).unwrap_or_default());
         let Some(first) = saved.first() else {
             let help =
                 "only `skep serve` makes those; `skep volume ls VOLUME` lists all backups with their images";

@@ -76,6 +76,7 @@ pub(super) async fn records(
     let observed = reconciler.manager.snapshot().await?;
     let mut all = BTreeMap::new();
     let mut sums = BTreeMap::new();
+    let mut failed_images = BTreeMap::new();
     for read in &files.stacks {
         let stack = &read.1.name;
         let plan = match plan(reconciler, files, read, &observed).await {
@@ -117,16 +118,43 @@ pub(super) async fn records(
             let failed_in = failed_in.or_else(|| earlier?.failed_in.clone());
             records.insert(service.name.clone(), ServiceRecord { standing, spec, failed_in });
         }
+        failed_images.extend(missed_images(&read.1, &plan, &records));
         all.insert(stack.clone(), records);
         sums.insert(stack.clone(), deployed);
     }
+    let rejected_before = &ledger.rejected;
     let note = |ledger: &mut Ledger| {
         ledger.stacks.extend(std::mem::take(&mut ledger.sources).into_keys().chain(all.keys().cloned()));
         ledger.stacks.retain(|stack| of_stack(&observed.services, stack).next().is_some());
         // A stack that comes back is new.
         ledger.sources.clone_from(&sums);
+        ledger.failed_images.clone_from(&failed_images);
+        // The user has deployed it again by hand.
+        let as_committed =
+            all.values().flatten().filter(|(_, record)| record.standing == Standing::AsCommitted);
+        let outdated = as_committed.filter(|(service, _)| rejected_before.contains_key(*service));
+        outdated.for_each(|(service, _)| drop(ledger.rejected.remove(service)));
     };
     reconciler.note(note).await.map(|()| all)
+}
+
+/// The failed services that run another image than their files name, each with the latter.
+fn missed_images(
+    stack: &Stack,
+    plan: &StackPlan,
+    records: &BTreeMap<String, ServiceRecord>,
+) -> Vec<(String, String)> {
+    let is_missed = |name: &String| {
+        let mut changes = plan.services.iter().filter(|one| one.name == *name).flat_map(|one| &one.changes);
+        records.get(name).is_some_and(|record| record.standing == Standing::Failed)
+            && changes.any(|change| change.key == "image")
+    };
+    stack
+        .services
+        .iter()
+        .filter(|one| is_missed(&one.name))
+        .map(|one| (one.name.clone(), one.spec().image().to_owned()))
+        .collect()
 }
 
 /// A service whose deployment `has_begun` must run too. Otherwise its health is not a matter of the commit.

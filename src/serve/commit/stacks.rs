@@ -61,6 +61,9 @@ impl Deployment<'_> {
         let wanted = sources::of(self.key, read, &self.files.inventory);
         let mut changed = changed(&deployed, &wanted);
         changed.retain(|key| !self.ledger.is_paused(&stack.name, key));
+        for key in self.rejected(stack, &changed, findings).await? {
+            changed.retain(|own| own != key && !self.is_project(stack));
+        }
         for service in stack.services.iter().filter(|service| self.lacks_files(service)) {
             findings.waiting.extend(changed.remove(&service.key).then(|| service.name.clone()));
         }
@@ -94,6 +97,34 @@ impl Deployment<'_> {
         deployed.retain(|key, _| !changed.contains(key));
         deployed.extend(wanted.into_iter().filter(|(key, _)| changed.contains(key)));
         self.reconciler.note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone()))).await
+    }
+
+    /// The keys of the services whose files still name the image that a rollback has taken from them.
+    async fn rejected<'s>(
+        &self,
+        stack: &'s Stack,
+        changed: &BTreeSet<String>,
+        findings: &mut Findings,
+    ) -> Result<Vec<&'s String>, Failure> {
+        let mut keys = Vec::new();
+        for service in
+            stack.services.iter().filter(|service| self.ledger.rejected.contains_key(&service.name))
+        {
+            let Service { name, key, .. } = service;
+            let image = service.spec().image();
+            if !self.ledger.rejects(name, image) {
+                self.reconciler.note(|ledger| drop(ledger.rejected.remove(name))).await?;
+                continue;
+            }
+            if changed.contains(key) || (self.is_project(stack) && !changed.is_empty()) {
+                let failure = Failure::usage(format!(
+                    "{name} does not get {image} again, which a rollback has taken back"
+                ));
+                findings.fail(self.reconciler, &failure.help(Ledger::AFTER_ROLLBACK));
+            }
+            keys.push(key);
+        }
+        Ok(keys)
     }
 
     fn is_project(&self, stack: &Stack) -> bool {

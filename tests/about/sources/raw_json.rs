@@ -20,6 +20,7 @@ const OWNERS: &[&str] = &[
     // The agent does without `crates/engine`, and these are its own client.
     "agent/src/host/http.rs",
     "agent/src/backup/engine.rs",
+    "agent/src/backup/without_engine.rs",
     "agent/src/server/data.rs",
     "agent/src/facts/engine.rs",
     "agent/src/facts/engine/answers.rs",

@@ -12,7 +12,8 @@ use super::{RUNNING_BACKUP, at, check_room, give_to_account};
 use crate::backup::files::{files_below, remove_all, rename, sync_disk};
 use crate::backup::now;
 use crate::backup::peers::{NODES, Peer};
-use crate::backup::restic::LONG;
+use crate::backup::places::SETTINGS;
+use crate::backup::restic::{LONG, Restic};
 use crate::backup::volume::REPLACED;
 use crate::host::{Fault, Host};
 
@@ -28,18 +29,29 @@ pub(super) fn run(host: &Host, folder: &Path, name: &str, peer: &Peer) -> Result
     let whole = folder.join(NODES).join(name);
     let old = OldHolder { host, peer, name, local: folder };
     let is_open = old.run("ls -1")?.iter().any(|file| file == "config");
+    // No backup can begin there, and nothing can be removed.
+    let is_read_only = is_open && old.is_read_only();
     if is_open || !at(&whole, whole.join("config").try_exists())? {
         let old = OldHolder { local: &coming.join(name), ..old };
         first_pass(&old)?;
         // This node may have an older repository with that name, from before it was off.
         if whole.exists() {
-            rename(&whole, &folder.join(format!("{name}{REPLACED}{}", now())))?;
+            let aside = folder.join(format!("{name}{REPLACED}{}", now()));
+            rename(&whole, &aside)?;
+            println!(
+                "its older backups of {name} are in {} now; `skep volume ls` lists them",
+                aside.display()
+            );
+        }
+        if is_read_only {
+            second_pass(&old, "config")?;
+            return rename(old.local, &whole).and_then(|()| remove_all(&coming));
         }
         if is_open {
             old.run("rename config config.leaving")?;
         }
         await_backups(&old)?;
-        second_pass(&old)?;
+        second_pass(&old, "config.leaving")?;
         rename(old.local, &whole)?;
     }
     give_up(&old, &whole)?;
@@ -55,9 +67,9 @@ fn first_pass(old: &OldHolder<'_>) -> Result<(), Fault> {
     check(old, &local_files(old.local)?)
 }
 
-fn second_pass(old: &OldHolder<'_>) -> Result<(), Fault> {
+fn second_pass(old: &OldHolder<'_>, config: &str) -> Result<(), Fault> {
     check(old, &fetch(old, "get")?)?;
-    old.run("get config.leaving config\n-get copies.json")?;
+    old.run(&format!("get {config} config\n-get copies.json"))?;
     give_to_account(old.host, old.local)?;
     sync_disk(old.local)
 }
@@ -137,4 +149,5 @@ fn check(old: &OldHolder<'_>, files: &Files) -> Result<(), Fault> {
         }
     }
     result
+        .inspect_err(|_| drop(Restic::of(old.host, SETTINGS).and_then(|restic| restic.note_damage(old.name))))
 }

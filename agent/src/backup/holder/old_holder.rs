@@ -11,13 +11,13 @@ use crate::host::{Fault, Host};
 /// The size of each file, by its path in the repository.
 pub(super) type Files = BTreeMap<String, u64>;
 
-pub(super) struct OldHolder<'a> {
-    pub(super) host: &'a Host,
-    pub(super) peer: &'a Peer,
+pub(in crate::backup) struct OldHolder<'a> {
+    pub(in crate::backup) host: &'a Host,
+    pub(in crate::backup) peer: &'a Peer,
     /// The node whose repository it is.
-    pub(super) name: &'a str,
+    pub(in crate::backup) name: &'a str,
     /// Where `get` puts files.
-    pub(super) local: &'a Path,
+    pub(in crate::backup) local: &'a Path,
 }
 
 /// The folders of a repository whose files restic names after their SHA-256.
@@ -28,7 +28,7 @@ pub(super) fn folders() -> Vec<String> {
 
 impl OldHolder<'_> {
     /// Runs commands in the repository, and returns the lines of their output. One that begins with `-` may fail.
-    pub(super) fn run(&self, commands: &str) -> Result<Vec<String>, Fault> {
+    pub(in crate::backup) fn run(&self, commands: &str) -> Result<Vec<String>, Fault> {
         let Self { host, peer, name, local } = *self;
         let script = format!("{JOBS}/last-holder");
         host.write_private(script.as_ref(), format!("cd /{NODES}/{name}\n{commands}\n").as_bytes())?;
@@ -38,6 +38,11 @@ impl OldHolder<'_> {
         let sftp = host.command("sftp").args(words.split_whitespace()).folder(local).limit(LONG);
         let printed = sftp.run()?.expect_success(&peer.name)?;
         Ok(printed.lines().filter(|line| !line.starts_with("sftp> ")).map(str::to_owned).collect())
+    }
+
+    /// Whether it answers, and its disk takes no files.
+    pub(super) fn is_read_only(&self) -> bool {
+        self.run("rename config config").is_err_and(|fault| fault.cause.contains(": Failure"))
     }
 
     pub(super) fn locks(&self) -> Result<Vec<String>, Fault> {
@@ -61,7 +66,7 @@ impl OldHolder<'_> {
     }
 
     /// `config.leaving` goes last, because it shows the next run what is left.
-    pub(super) fn remove(&self) -> Result<(), Fault> {
+    pub(in crate::backup) fn remove(&self) -> Result<(), Fault> {
         let mut commands = String::new();
         for folder in folders().iter().map(String::as_str).chain(["locks", "damaged"]) {
             commands += &format!("-rm {folder}/*\n-rmdir {folder}\n");

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{INFO, WHERE, flag, options, source_of};
-use crate::{Check, Family, Finding, InspectedHost};
+use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 /// With less free space than this, unlimited logs fill the disk within weeks.
 const SMALL: u64 = 16 << 30;
@@ -18,8 +18,22 @@ pub(crate) const LOGS: Check = Check {
         the driver and its options from the engine, its flags, /etc/docker/daemon.json and the inventory. \
         Existing containers keep the options that they were created with. `local` rotates its files by \
         itself, and `journald` has its own limits.",
-    examine: |case| case.each(|subject| [logs(subject)]),
+    examine: |case| [case.each(|subject| [logs(subject)]), of_services(case)].concat(),
 };
+
+/// A service with a driver of its own gets the engine's options only if that has the same driver.
+fn of_services(case: &CheckInput<'_>) -> Vec<Finding> {
+    let has_other_driver = |subject: InspectedHost<'_>| {
+        subject.host.engine().is_some_and(|it| it.settings.log_driver != "json-file")
+    };
+    let swarm = case.swarm().filter(|_| case.subjects().any(has_other_driver)).unwrap_or_default();
+    let warning = |name: &str| {
+        Finding::warning(format!("the log of {name} grows forever: its json-file has no max-size"))
+            .seen(format!("docker service inspect {name}"), "LogDriver json-file")
+            .remedy("write `max-size: 10m` under its `logging.options`, or take its `logging` out")
+    };
+    swarm.specs().filter(|spec| spec.template().has_endless_log()).map(|spec| warning(spec.name())).collect()
+}
 
 fn logs(subject: &InspectedHost<'_>) -> Finding {
     let options = options(subject);

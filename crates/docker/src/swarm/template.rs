@@ -49,6 +49,11 @@ impl<'a> Template<'a> {
         text(&self.0["LogDriver"]["Name"])
     }
 
+    /// Whether it names `json-file` without a limit.
+    pub fn has_endless_log(self) -> bool {
+        self.log_driver() == "json-file" && self.0["LogDriver"]["Options"]["max-size"].is_null()
+    }
+
     /// The IDs or names of its networks.
     pub fn networks(self) -> impl Iterator<Item = &'a str> {
         items(&self.0["Networks"]).filter_map(|network| network["Target"].as_str())

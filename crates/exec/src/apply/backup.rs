@@ -13,7 +13,7 @@ use skep_agent::backup::places::{
 };
 use skep_agent::backup::stored::Question;
 use skep_agent::backup::{Job, Presence, Snapshot, Source, State};
-use skep_agent::host::Fault;
+use skep_agent::host::{Fault, in_memory};
 use skep_inventory::model::NodeName;
 use skep_inventory::sharing::served;
 use skep_plan::plan::backup::{BackupAction, has_target};
@@ -84,9 +84,10 @@ impl Executor<'_> {
             Check => Job::Check,
             KeepSwarm => Job::KeepSwarm,
             Prepare { of, volumes } => {
-                let bytes =
-                    self.newest(of, volumes).await?.into_iter().map(|last| last.disk.unwrap_or(last.bytes));
-                Job::PrepareEach(of.0.clone(), volumes.iter().cloned().zip(bytes).collect())
+                let made = self.newest(of, volumes).await?;
+                let repository = made.iter().find_map(|last| last.node.clone()).unwrap_or(of.0.clone());
+                let bytes = made.into_iter().map(|last| last.disk.unwrap_or(last.bytes));
+                Job::PrepareEach(repository, volumes.iter().cloned().zip(bytes).collect())
             }
             Fetch { volume, of, snapshot: Some(chosen) } => Job::Fetch(
                 volume.clone(),
@@ -97,10 +98,16 @@ impl Executor<'_> {
                 },
             ),
             Fetch { volume, of, snapshot: None } => {
-                let Snapshot { id, disk, .. } =
+                let Snapshot { id, disk, node: stand_in, .. } =
                     self.newest(of, std::slice::from_ref(volume)).await?.remove(0);
-                self.job(node, &Job::Fetch(volume.clone(), Source { node: of.0.clone(), id, bytes: disk }))
-                    .await?;
+                self.job(
+                    node,
+                    &Job::Fetch(
+                        volume.clone(),
+                        Source { node: stand_in.unwrap_or(of.0.clone()), id, bytes: disk },
+                    ),
+                )
+                .await?;
                 // The old node still has all files, so a move must not do without any.
                 let missing =
                     self.state(node, 0).await?.volumes.remove(volume).and_then(|entry| entry.missing);
@@ -202,7 +209,12 @@ impl Executor<'_> {
     async fn state(&self, node: &NodeName, target: usize) -> Result<State, Fault> {
         let session = self.session(node)?;
         self.back(session).await?;
-        State::parse(&session.output_of(&format!("cat {}", state_file(target)), MOST_PRINTED).await?)
+        let newest = format!(
+            "cat \"$(ls -t {0}{1} {1} 2>/dev/null | head -1)\"",
+            in_memory::FOLDER,
+            state_file(target)
+        );
+        State::parse(&session.output_of(&newest, MOST_PRINTED).await?)
     }
 
     /// The room that a snapshot needs, if the node that has made it answers and has noted that.

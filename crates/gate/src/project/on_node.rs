@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::facts::projects::ProjectContainer;
+use skep_agent::host::failing::Failing;
 use skep_agent::project::folder::FolderState;
 use skep_docker::{Container, Network};
 use skep_stack::compose::{Document, Note, ProjectService};
@@ -38,6 +39,8 @@ pub struct OnNode {
     pub networks: Vec<Network>,
     /// The names of all its volumes, and the paths of the project that exist.
     pub storage: BTreeSet<String>,
+    /// What is wrong with its system disk.
+    pub failing: Option<Failing>,
 }
 
 impl OnNode {

@@ -14,11 +14,13 @@ use skep_stack::project::health::RESOLVED;
 use skep_stack::project::parts;
 use skep_stack::workloads::Workload;
 
+use super::failing::cannot_start;
 use crate::Verdict;
 use crate::project::{DataMove, ProjectChange, ProjectInput, Work};
 
-pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 13] = [
+pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 14] = [
     runs_once,
+    has_a_sound_disk,
     has_its_data,
     moves_whole,
     keeps_anonymous_volumes,
@@ -68,6 +70,13 @@ fn runs_once(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Ver
             verdict.refusals.push(advice(message, "see `skep status`"));
         }
     }
+}
+
+fn has_a_sound_disk(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let starts = matches!(change.work, Work::Restart(..)) || !change.starting().is_empty();
+    let failing =
+        input.on_node.failing.iter().filter(|it| starts && (it.stops_writes() || input.on_node.is_new_home));
+    verdict.refusals.extend(failing.map(|cause| cannot_start(&change.shown.stack, &change.node, cause)));
 }
 
 fn has_its_data(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use skep_agent::facts::engine::failure::{Damaged, Failure};
+use skep_agent::host::failing::Failing;
 use skep_agent::marks::ENGINE_RESTARTED;
 use skep_base::words::{list, typed_word};
 use skep_inventory::model::{Node, NodeName, Role};
@@ -12,7 +13,7 @@ use crate::cluster::membership::{Membership, NodeStanding, is_manager};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::quorum;
-use crate::cluster::{ClusterView, Finding, Host, NextCommand, lost};
+use crate::cluster::{ClusterView, Finding, Host, NextCommand, failing, lost};
 
 impl Membership {
     /// The cause for each host that has one.
@@ -29,7 +30,16 @@ impl Membership {
                 let next = NextCommand::up("writes the addresses of the new managers to its files");
                 self.is_stranded(host).then(|| Finding::fixed_by(&node.name, message, next))
             };
-            let own = no_start(&node.name, host).or_else(|| self.damaged_log(view, &node.name));
+            // An engine ends or hangs if its disk fails. Its own words would lead to a restart.
+            let is_out = host.engine().is_none()
+                || self.named(&node.name).is_some_and(|it| it.state == "down")
+                || matches!(self.standing(&node.name), NodeStanding::Error { .. });
+            let failing =
+                failing::of(host).filter(|it| is_ours && is_out && !matches!(it, Failing::Errors(_)));
+            let own = failing
+                .map(|it| failing::described(&node.name, it))
+                .or_else(|| no_start(&node.name, host))
+                .or_else(|| self.damaged_log(view, &node.name));
             own.or_else(moved).or_else(is_stranded)
         };
         view.seen().filter_map(|(node, host)| Some((node.name.clone(), cause(node, host)?))).collect()

@@ -59,7 +59,7 @@ pub enum NextCommand {
     Unlock,
     /// `skep serve now`.
     ServeNow,
-    /// The move or restore of a volume that was interrupted, without the word `skep`.
+    /// The move or restore of a volume that is due or was interrupted, without the word `skep`.
     Finish(String),
 }
 

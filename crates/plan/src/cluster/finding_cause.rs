@@ -19,6 +19,8 @@ pub enum Cause {
     /// Only people need to know it.
     #[default]
     Other,
+    /// It stands for one or more causes, which have this sum.
+    Several(u16),
     /// A service waits for a volume or folder.
     WaitsForData,
     /// A service stays down.

@@ -1,10 +1,10 @@
 //! Judges the copies that nodes keep for each other, and those of volumes with `every`.
 
-use skep_agent::backup::Installed;
 use skep_agent::backup::folders::interval_for;
 use skep_agent::backup::peers::{NODES, Peer};
 use skep_agent::backup::standby::Pace;
 use skep_agent::backup::volume::SHARE;
+use skep_agent::backup::{Entry, Installed, stand_in};
 use skep_base::words::{list, rough_time};
 use skep_inventory::model::NodeName;
 
@@ -21,7 +21,10 @@ pub fn without_copy(view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> 
     // The state only learns with the next backup that a volume has gone.
     let listed = host.engine().and(host.facts.usage.as_ref()).map(|usage| &usage.volumes);
     let exists = |name: &String| name.starts_with(SHARE) || listed.is_none_or(|all| all.contains(name));
-    let copied = has.state.volumes.iter().filter(|(name, entry)| entry.presence.is_copied() && exists(name));
+    let copied =
+        has.state.volumes.iter().filter(|(name, entry)| {
+            entry.presence.is_copied() && exists(name) && !is_on_stand_in(view, entry)
+        });
     let volumes = Some(Vec::from_iter(copied.map(|(name, _)| name))).filter(|all| !all.is_empty())?;
     let has_other_target = has.states().any(|state| !state.repository.starts_with(NODES));
     let lack = format!(
@@ -40,13 +43,29 @@ pub fn without_copy(view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> 
             Some(Finding::warning_of(node, message, help).cured_by(NextCommand::up("makes new backups")))
         }
         None if view.membership().named(holder).is_some_and(|record| record.state == "down") => {
+            let may_stand_in = |peer: &Peer| {
+                !peer.holds.is_empty()
+                    && peer.name != node.0
+                    && view.hosts.contains_key(&peer.name.as_str().into())
+            };
+            let meanwhile = if has.peers.iter().any(may_stand_in) {
+                format!(", or let `skep volume backup --limit {node}` copy to another holder")
+            } else {
+                String::new()
+            };
             let help = format!(
-                "switch {holder} on; if it is lost, `skep node replace {holder} HOST` or `skep node rm {holder}` makes new copies"
+                "switch {holder} on{meanwhile}; if it is lost, `skep node replace {holder} HOST` or `skep node rm {holder}` makes new copies"
             );
             Some(Finding::warning_of(node, format!("{lack}: {holder} keeps its backups, and is down"), help))
         }
         None => None,
     }
+}
+
+/// Whether the newest backup is on a stand-in that answers.
+fn is_on_stand_in(view: &ClusterView<'_>, entry: &Entry) -> bool {
+    let node = entry.backup.as_ref().and_then(|last| stand_in::of_repository(last.node.as_ref()?));
+    node.is_some_and(|node| view.hosts.contains_key(&node.into()))
 }
 
 /// Reports the copies that are late. `now` is in seconds since 1970.

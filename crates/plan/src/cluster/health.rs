@@ -11,7 +11,7 @@ use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, role
 use crate::cluster::quorum::{Managers, quorum, tolerance};
 use crate::cluster::remedy::{other_name, remedy_like};
 use crate::cluster::twins::rival;
-use crate::cluster::{ClusterView, Finding, NextCommand, disk};
+use crate::cluster::{ClusterView, Finding, NextCommand, disk, failing};
 
 /// The health of the swarm.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,6 +163,9 @@ impl Health {
         causes.extend(
             view.hosts.keys().filter_map(|node| Some((node.clone(), super::starting::finding(view, node)?))),
         );
+        for (node, cause) in causes.iter_mut().filter(|(node, _)| failing::stops_writes(&view.hosts[*node])) {
+            *cause = failing::finding(view, node).unwrap_or(cause.clone());
+        }
         let Some(roster) = &membership.ours else {
             let lost = membership.lost_state(view).or_else(|| membership.unused_backup(view));
             let general = || lost.unwrap_or_else(|| self.without_swarm(inventory, membership));
@@ -196,7 +199,11 @@ impl Health {
             findings.extend(finding.map(|finding| (kind, finding)));
         }
         let managers = self.nodes.iter().filter(|member| member.role == Role::Manager);
-        let full = managers.filter_map(|member| disk::too_full_for_manager(view, member.name.as_ref()?));
+        // A disk that is wholly full has an error of its own.
+        let names = managers
+            .filter_map(|member| member.name.as_ref())
+            .filter(|name| !view.hosts.get(name).is_some_and(failing::stops_writes));
+        let full = names.filter_map(|name| disk::too_full_for_manager(view, name));
         findings.extend(full.map(|finding| (FindingKind::ManagerDiskFull, finding)));
         findings
     }

@@ -1,7 +1,7 @@
 //! Judges the backups of a node's volumes. The status, the page, messages and the audit all use this.
 
 use skep_agent::backup::volume::SHARE;
-use skep_agent::backup::{Entry, Installed, Presence, Snapshot, State};
+use skep_agent::backup::{Entry, Installed, Presence, Snapshot, State, unreadable};
 use skep_agent::host::Fault;
 use skep_base::words::{count, list, rough_time, small_size, typed_word};
 use skep_inventory::model::NodeName;
@@ -18,11 +18,37 @@ pub fn failed(node: &NodeName, has: &Installed) -> Option<Finding> {
 
 /// All that is wrong with them, the worst first.
 pub fn all_failed(node: &NodeName, has: &Installed) -> Vec<Finding> {
-    let mut all = Vec::from_iter(has.states().filter_map(|state| damage(node, state)));
-    all.extend(after_restore(node, has, |_| true));
-    all.extend(failed_runs(node, has));
-    all.extend(has.state.volumes.iter().filter_map(|(name, entry)| shrunk(node, name, entry)));
+    with_causes(node, has).into_iter().map(|(_, finding)| finding).collect()
+}
+
+/// The same, each with a name for its cause that stays the same while the words change.
+pub fn with_causes(node: &NodeName, has: &Installed) -> Vec<(String, Finding)> {
+    let mut all = Vec::from_iter(damaged(node, has).into_iter().map(|found| ("damage".to_owned(), found)));
+    all.extend(after_restore(node, has, |_| true).into_iter().map(|found| (found.message.clone(), found)));
+    // Each known cause has a help of its own.
+    all.extend(failed_runs(node, has).into_iter().map(|found| (found.help(), found)));
+    all.extend(
+        has.state.volumes.iter().filter_map(|(name, entry)| Some((name.clone(), shrunk(node, name, entry)?))),
+    );
     all
+}
+
+/// Reports the repositories of a node that are known to be damaged.
+pub fn damaged(node: &NodeName, has: &Installed) -> Vec<Finding> {
+    has.states().filter_map(|state| damage(node, state)).collect()
+}
+
+/// Reports the files that the last backups could not read.
+pub(super) fn unreadable(node: &NodeName, has: &Installed) -> Option<Finding> {
+    let copied = has.state.volumes.iter().filter(|(_, entry)| entry.presence.is_copied());
+    let all = Vec::from_iter(copied.filter_map(|(name, entry)| Some((name, unreadable::in_entry(entry)?))));
+    let word = typed_word(all.first()?.0);
+    let files = list(&Vec::from_iter(all.iter().map(|(name, files)| format!("{files} in {name}"))));
+    let help = format!(
+        "`skep volume ls {word}` shows the last whole backup, and `skep volume restore {word} --path FILE --from ID` brings a file \
+         back; or delete the file; then run `skep volume backup --limit {node}`, and plan to replace that disk"
+    );
+    Some(Finding::of(node, format!("{node} cannot read {files}, so its newest backup is incomplete"), help))
 }
 
 /// The failure of the last backup, for each target that has one.
@@ -115,8 +141,9 @@ fn failure(node: &NodeName, state: &State, to: &str) -> Option<Finding> {
     if let Some(fault) = &state.failure {
         return Some(finding(format!("the backup of {node}{to} has failed: {fault}"), fault, &again));
     }
-    let volumes =
-        state.volumes.iter().filter(|(_, entry)| entry.presence != Presence::Awaited && !entry.is_held);
+    let volumes = state.volumes.iter().filter(|(_, entry)| {
+        entry.presence != Presence::Awaited && !entry.is_held && unreadable::in_entry(entry).is_none()
+    });
     let (names, faults): (Vec<_>, Vec<_>) =
         volumes.filter_map(|(name, entry)| Some((name, entry.failure.as_ref()?))).unzip();
     if let Some(fault) = faults.first() {
@@ -133,7 +160,9 @@ fn failure(node: &NodeName, state: &State, to: &str) -> Option<Finding> {
 
 /// Reports a volume whose newest backup is much smaller than an earlier one.
 pub fn shrunk(node: &NodeName, name: &str, entry: &Entry) -> Option<Finding> {
-    let (earlier, last, word) = (entry.larger.as_ref()?, entry.backup.as_ref()?, typed_word(name));
+    let earlier = entry.larger.as_ref().filter(|_| entry.presence != Presence::Gone)?;
+    let last = entry.backup.as_ref()?;
+    let word = typed_word(name);
     let message = format!(
         "{name} on {node} has shrunk from {} to {}",
         contents(earlier.bytes, earlier.files),

@@ -19,7 +19,7 @@ use skep_inventory::sharing::served;
 
 pub use action::{BackupAction, Chosen};
 
-use self::holders::Assignment;
+use self::holders::{Assignment, is_read_only};
 use super::draft::Draft;
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::membership::{CutOff, NodeStanding};
@@ -70,7 +70,9 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
             Err(refusal) => refusal.merge_into(&mut draft.plan.refusals),
         }
     }
-    for Step { node, action } in steps.into_iter().chain(assignment.last_steps(view)) {
+    for Step { node, action } in
+        steps.into_iter().chain(assignment.last_steps(view)).filter(|step| !is_read_only(view, &step.node))
+    {
         draft.add(PhaseName::Backup, &node, action);
     }
 }
@@ -133,6 +135,7 @@ pub fn hand_over(view: &ClusterView<'_>, leaving: &[NodeName]) -> Plan {
         }
     }
     steps.extend(assignment.last_steps(view));
+    steps.retain(|step| !is_read_only(view, &step.node));
     let mut plan = Plan::of(PhaseName::Backup, steps);
     plan.warn(warnings);
     plan
@@ -156,7 +159,7 @@ pub fn removal(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
         .filter_map(|(node, host)| Some((host.facts.backup.as_ref()?.state.failure.is_some(), node)))
         .min();
     let end = |node: &NodeName| {
-        let (node, action) = match view.hosts.get(node) {
+        let (node, action) = match view.hosts.get(node).filter(|_| !is_read_only(view, node)) {
             Some(host) => (host.facts.backup.as_ref().and(Some(node))?, BackupAction::Remove),
             None => (writer?.1, BackupAction::Retire { of: node.clone() }),
         };

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use skep_agent::backup::folders::rule_for;
+use skep_agent::host::failing::Failing;
 use skep_docker::Spec;
 use skep_inventory::backup::VolumeRule;
 use skep_inventory::floating::Floating;
@@ -25,6 +26,9 @@ pub struct Layout {
     pub shared: Vec<PathBuf>,
     /// Whether a volume or folder is a cache. None without backups.
     pub caches: Option<BTreeMap<String, bool>>,
+    /// The boards that fail now, as far as they were read.
+    #[serde(skip)]
+    pub failing: BTreeMap<NodeName, Failing>,
 }
 
 /// A floating address.
@@ -56,6 +60,7 @@ impl Layout {
         Self {
             addresses: inventory.floating().iter().map(address).collect(),
             disks: disks.collect(),
+            failing: BTreeMap::new(),
             shared: mounts.chain(inventory.files.iter().map(|placed| placed.to.clone())).collect(),
             caches: rules
                 .map(|rules| rules.map(|(name, rule)| (name.clone(), *rule == VolumeRule::Cache)).collect()),

@@ -14,6 +14,7 @@ use super::{
     validate,
 };
 use crate::checks::name_servers;
+use crate::cluster::failing;
 use crate::cluster::twins::Identity;
 use crate::cluster::{ClusterView, Finding, Severity, open_hosts};
 use crate::plan::swarm::{old_inventory, steps};
@@ -36,6 +37,7 @@ const PASSES: &[fn(&ClusterView<'_>, &mut Draft)] = &[
     first_logins_or_swarm,
     super::causes::arrange,
     obstacles::arrange,
+    report_failing_boards,
     keep_to_limit,
     super::next_engine::warn_of_mixed_swarm,
     super::next_engine::warn_of_images_that_stay,
@@ -102,6 +104,13 @@ fn first_logins_or_swarm(view: &ClusterView<'_>, Draft { phases, plan }: &mut Dr
         plan.warn([first_login::more_later(&taken_in)]);
         phases.entry(PhaseName::FirstLogin).or_default().splice(..0, taken_in);
     }
+}
+
+/// No step cures them. The plan of the swarm may have named one already, with less help.
+fn report_failing_boards(view: &ClusterView<'_>, Draft { plan, .. }: &mut Draft) {
+    let found = failing::findings(view);
+    plan.problems.retain(|known| found.iter().all(|new| new.message != known.message));
+    plan.report(found);
 }
 
 fn add_hooks(view: &ClusterView<'_>, draft: &mut Draft) {

@@ -1,17 +1,12 @@
 //! Hosts whose disks are full or cannot be written to.
 
 use skep_agent::facts::Storage;
+pub use skep_agent::host::failing::{LEAST, LEAST_FILES};
 use skep_base::words::list;
 use skep_inventory::model::Node;
 
 use crate::cluster::{Finding, Host};
 use crate::plan::PhaseName;
-
-/// The free bytes that a host needs. With less, even settings and the state of packages do not fit.
-pub const LEAST: u64 = 16 << 20;
-
-/// The number of further files that a host's file systems must have room for.
-pub const LEAST_FILES: u64 = 100;
 
 /// Refuses a host on which no step can succeed. The user gets one message instead of a failure for each step. A host
 /// without steps may be full or read-only.

@@ -1,6 +1,7 @@
 //! The table of problems: how long each waits, how loud it is, and which explains which. Times are in seconds.
 
 use serde::{Deserialize, Serialize};
+use skep_plan::cluster::Cause;
 use skep_watch::ProblemKind::{self, *};
 use skep_watch::{Look, Problem, Subject};
 
@@ -48,8 +49,11 @@ pub(super) fn calm(kind: ProblemKind) -> i64 {
     }
 }
 
-/// A sum of the cause of a problem, if another cause is another matter: another commit, or another fault of a look.
+/// A sum of the cause of a problem, if another cause is another matter: another commit, or another fault of a look or a backup.
 pub(super) fn cause(problem: &Problem) -> Option<String> {
+    if let Cause::Several(sum) = problem.finding.cause {
+        return Some(format!("{sum:04x}"));
+    }
     let sum = || skep_agent::resource::file::sha256(problem.finding.message.as_bytes())[..8].to_owned();
     (problem.kind == DeployFailed && problem.subject == Subject::Swarm).then(sum)
 }

@@ -116,9 +116,9 @@ fn receiver(catalog: &Catalog, wanted: &Restore, volume: &str, home: &NodeName) 
         false => Finding::of(
             home,
             format!("skep cannot read {home}, so its volumes are not restored"),
-            format!(
+            catalog.help_while_it_runs(home).unwrap_or(format!(
                 "bring it back (`skep status` shows the cause), run `skep node replace {home} HOST`, or choose another node with `--on`"
-            ),
+            )),
         ),
     })
 }
@@ -164,11 +164,8 @@ fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Fin
     }
     if !catalog.volumes.contains_key(&on) {
         let message = format!("skep cannot read {on}, so that node cannot get {volume}");
-        return Err(Finding::of(
-            &on,
-            message,
-            "bring it back (`skep status` shows the cause), or choose another node with `--on`",
-        ));
+        let usual = "bring it back (`skep status` shows the cause), or choose another node with `--on`";
+        return Err(Finding::of(&on, message, catalog.help_while_it_runs(&on).unwrap_or(usual.to_owned())));
     }
     Ok(Route { volume: volume.to_owned(), of, on })
 }

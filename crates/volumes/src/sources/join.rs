@@ -47,6 +47,9 @@ impl Catalog {
 
     fn add_facts(&mut self, node: &NodeName, facts: &Facts, target: usize) {
         self.projects.insert(node.clone(), facts.surroundings.projects.clone());
+        self.layout
+            .failing
+            .extend(facts.surroundings.hardware.failing.clone().map(|failing| (node.clone(), failing)));
         if let Some(has) = &facts.backup {
             // The inventory of `skep serve` has no `backup`.
             self.is_unwanted &= facts.usage.is_none();
@@ -101,11 +104,20 @@ impl Catalog {
     fn add_held(&mut self, holder: &NodeName, has: &Installed, holding: &Holding) {
         // Commands read the first target, and a holder that was off may have an outdated repository.
         let is_first_target = has.state.repository.starts_with(NODES);
-        for note in &holding.repositories {
-            if is_first_target
-                && Peer::holder_of(&has.peers, &note.repository).is_some_and(|peer| peer.name == holder.0)
-            {
-                self.on_holders.insert(note.repository.as_str().into(), (holder.clone(), note.clone()));
+        let is_held = |note: &&State| {
+            Peer::holder_of(&has.peers, &note.repository).is_some_and(|peer| peer.name == holder.0)
+        };
+        let newest =
+            |note: &State| note.volumes.values().flat_map(|entry| &entry.backup).map(|last| last.time).max();
+        let notes = holding
+            .repositories
+            .iter()
+            .filter(is_held)
+            .chain(holding.standing_in.iter().filter(|note| newest(note).is_some()));
+        for note in notes.filter(|_| is_first_target) {
+            let of = NodeName::from(note.repository.as_str());
+            if self.on_holders.get(&of).is_none_or(|(_, known)| newest(note) >= newest(known)) {
+                self.on_holders.insert(of, (holder.clone(), note.clone()));
             }
         }
     }

@@ -196,6 +196,18 @@ impl Home {
         }
     }
 
+    /// Another holder takes a backup while the usual one is off. Here it also has the older ones.
+    pub(super) fn stand_in(&mut self, Step { node, action }: &Step) {
+        if !matches!(action, Action::Backup(BackupAction::Copy { .. })) || self.reaches(&node.0) {
+            return;
+        }
+        let mut holders = self.repositories.values().filter_map(|it| it.holder);
+        if let Some(other) = holders.find(|at| self.machines[*at].is_on && self.machines[*at].node != node.0)
+        {
+            self.repositories.get_mut(&node.0).unwrap().holder = Some(other);
+        }
+    }
+
     /// Whether a step fails because a holder is off.
     pub(super) fn fails(&self, Step { node, action }: &Step) -> bool {
         match action {

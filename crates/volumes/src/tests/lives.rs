@@ -246,6 +246,7 @@ impl Life {
         let plan = self.plan(command);
         let all = plan.steps().count();
         let done = if may_be_killed && self.below(4) == 0 { self.below(all + 1) } else { all };
+        plan.steps().take(done.min(1)).for_each(|(_, step)| self.home.stand_in(step));
         let done = plan.steps().take(done).take_while(|(_, step)| !self.home.fails(step)).count();
         plan.steps().take(done).for_each(|(_, step)| self.home.execute(step));
         self.note(format!("{command} ({done} of {all} steps): {}", steps(&plan)));

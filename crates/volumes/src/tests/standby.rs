@@ -15,7 +15,7 @@ fn ready() -> Catalog {
         holder: "n3".to_owned(),
         has: vec![catalog.swarm.services[0].spec().image().to_owned()],
         room: 2 << 30,
-        since: 0,
+        ..Readiness::default()
     };
     catalog.readiness = ["n1", "n2", "n3"].map(|node| (node.into(), readiness.clone())).into();
     catalog
@@ -45,6 +45,7 @@ fn the_warning_names_what_the_other_nodes_lack() {
     };
     for (catalog, cause) in [
         (with(|own| own.has.clear()), "n3 lacks the image; n1 lacks the image"),
+        (with(|own| own.is_failing = true), "n3 is failing"),
         (with(|own| own.room = 1 << 30), "n3 lacks 200 MiB of room"),
         (with_spec(|spec| spec.add_bind("/srv/conf", "/conf", true)), "n3 lacks /srv/conf"),
         (

@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_base::words::typed_word;
 use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{Cause, ClusterView, Finding};
+use skep_plan::cluster::{Cause, ClusterView, Finding, failing};
 use skep_stack::local_files::{data_of, own_data};
 use skep_stack::{pins, replaces, twins};
+use skep_volumes::failing::way_out;
 use skep_volumes::sources::Sources;
 use skep_volumes::{Catalog, copies, folders, help_for_waiting, new_pins};
 
@@ -22,7 +23,9 @@ pub fn doubled(view: &ClusterView<'_>, observed: &SwarmSnapshot) -> BTreeMap<Str
     let caches = new_pins::caches(specs(), view.inventory);
     let names = BTreeSet::from_iter(names);
     let holders = |volume: &str| {
-        let usage = view.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.usage.as_ref()?)));
+        // A disk that takes no files cannot set its copy aside.
+        let sound = view.hosts.iter().filter(|(_, host)| !failing::stops_writes(host));
+        let usage = sound.filter_map(|(node, host)| Some((node, host.facts.usage.as_ref()?)));
         Vec::from_iter(
             usage
                 .filter(|(_, usage)| usage.volumes.iter().any(|own| own == volume))
@@ -42,9 +45,21 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
     let view = input.view;
     let now = input.at.as_second().unsigned_abs();
     let catalog = LazyCell::new(|| Catalog::new(&Sources::of_view(view, observed.clone(), now)));
-    for problem in
-        problems.iter_mut().filter(|it| matches!(it.kind, ProblemKind::NoTask | ProblemKind::Crashes))
-    {
+    let boards = view.hosts.iter().filter(|(_, host)| failing::of(host).is_some());
+    for exact in boards.filter_map(|(node, _)| way_out(&catalog, view, node)) {
+        for problem in problems.iter_mut().filter(|it| it.finding.message == exact.message) {
+            *problem = Problem::new(problem.kind, problem.subject.clone(), exact.clone());
+        }
+    }
+    for problem in problems.iter_mut().filter(|it| {
+        matches!(
+            it.kind,
+            ProblemKind::NoTask
+                | ProblemKind::Crashes
+                | ProblemKind::UpdateFailed
+                | ProblemKind::DeployFailed
+        )
+    }) {
         let Subject::Service(service) = &problem.subject else { continue };
         let is_idle = |own: &&Service| !observed.tasks_of(own).any(|task| observed.runs(task));
         let waits = observed.service(service).filter(is_idle).and_then(|own| help_for_waiting(own, &catalog));

@@ -1,11 +1,15 @@
 //! The problems of a node that the swarm does not know about: its disks, its supply, its memory, its certificate,
 //! its backups.
 
+use skep_agent::backup::Installed;
+use skep_agent::host::failing::Failing;
+use skep_agent::resource::file::sha256;
 use skep_base::words::typed_word;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::certificate::Certificate;
 use skep_plan::cluster::{
-    ClusterView, Finding, Host, Severity, causes, disk, frequent_copies, hardware, volume_backups,
+    Cause, ClusterView, Finding, Host, Severity, causes, disk, failing, frequent_copies, hardware,
+    volume_backups,
 };
 use skep_plan::rules::{restarts, source_address};
 
@@ -36,6 +40,7 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
             .get(name)
             .and_then(|host| causes::kept_ports(name, host))
             .map(|it| (ProblemKind::NoTask, it)),
+        failing_board(input.view, name),
         failed_disk(input, name).map(|finding| (ProblemKind::DiskFailed, finding)),
         usage.and_then(|usage| full_disk(input.view, usage, name)),
         input
@@ -46,9 +51,7 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
         not_in_effect(input, name).map(|finding| (ProblemKind::Differs, finding)),
         unrenewed(input, name).map(|finding| (ProblemKind::Certificate, finding)),
         backups
-            .and_then(|has| {
-                frequent_copies::without_copy(input.view, name).or_else(|| volume_backups::failed(name, has))
-            })
+            .and_then(|has| failed_backups(input.view, name, has))
             .map(|finding| (ProblemKind::BackupFailed, finding)),
         backups
             .and_then(|has| {
@@ -66,6 +69,32 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
         .chain(slowed.map(|finding| (ProblemKind::Differs, finding)))
         .map(problem)
         .collect()
+}
+
+/// None if the swarm misses the node for this reason, and so has reported it.
+fn failing_board(view: &ClusterView<'_>, name: &NodeName) -> Option<(ProblemKind, Finding)> {
+    let finding =
+        failing::finding(view, name).filter(|finding| !failing::is_why_it_is_down(view, name, finding))?;
+    let kind = match failing::of(&view.hosts[name]) {
+        Some(Failing::Full(..) | Failing::NoInodes(..)) => ProblemKind::DiskFull,
+        Some(Failing::HungEngine) => ProblemKind::NodeDown,
+        Some(Failing::ReadOnly(_) | Failing::Errors(_)) | None => ProblemKind::DiskFailed,
+    };
+    Some((kind, finding))
+}
+
+/// One finding for all causes. It has a sum of them, so that a further cause gets a message of its own.
+fn failed_backups(view: &ClusterView<'_>, name: &NodeName, has: &Installed) -> Option<Finding> {
+    let mut all = volume_backups::with_causes(name, has);
+    if let Some(of_holder) = frequent_copies::without_copy(view, name) {
+        let effects = volume_backups::failed_runs(name, has);
+        all.retain(|(_, finding)| !effects.contains(finding));
+        all.insert(0, ("holder".to_owned(), of_holder));
+    }
+    let (causes, findings): (String, Vec<_>) = all.into_iter().unzip();
+    let sum = u16::from_str_radix(&sha256(causes.as_bytes())[..4], 16).unwrap_or_default();
+    let joined = findings.into_iter().reduce(|first, next| both(first.remedy(next.help()), next))?;
+    Some(joined.caused_by(Cause::Several(sum)))
 }
 
 /// A reboot also restarts the engine. A run does both by itself.
@@ -90,7 +119,7 @@ fn frozen(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
     let message = format!("{name} does not answer, although the swarm has it as ready: {}", fault.cause);
     Some(
         Finding::warning(message)
-            .remedy(format!("try `skep ssh {name}` in a minute; if {name} hangs, switch it off and on")),
+            .remedy(format!("try `skep ssh {name}` in a minute; its services may still run; if {name} or its sshd hangs, switch it off and on")),
     )
 }
 

@@ -87,8 +87,9 @@ pub(super) fn of_serve(view: &ClusterView<'_>, ledger: &Ledger, now: Timestamp) 
     });
     let unchecked = ledger.unchecked.as_ref().filter(|(since, _)| now.duration_since(*since) > UNCHECKED);
     let unchecked = unchecked.map(|(_, why)| format!("`skep serve` {}", first_line(why)));
+    let help = if commit.is_some() && !ledger.rejected.is_empty() { Ledger::AFTER_ROLLBACK } else { AGAIN };
     let whole = look
-        .or(commit.or(unchecked).map(|message| Finding::new(&[], message, AGAIN)))
+        .or(commit.or(unchecked).map(|message| Finding::new(&[], message, help)))
         .map(|it| (Subject::Swarm, it));
     let images = ledger.images.iter().filter_map(|(service, record)| {
         let ImageState::Failed(why) = &record.state else { return None };
@@ -113,6 +114,7 @@ pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, 
     });
     let waiting = commit.waiting_parts().filter(|(part, _)| !differences.contains_key(part));
     let all: Vec<_> = waiting.chain(differences.clone()).collect();
+    let by_hand = if ledger.rejected.is_empty() { Standing::APPLY_AGAIN } else { Ledger::AFTER_ROLLBACK };
     let kinds = [
         (
             Standing::Waiting,
@@ -120,7 +122,7 @@ pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, 
             "run `git pull` and `skep up`; if you have changed the inventory since that commit, push it",
         ),
         (Standing::Ahead, ProblemKind::NotAsCommitted, "commit the inventory, and push it"),
-        (Standing::ChangedByHand, ProblemKind::NotAsCommitted, Standing::APPLY_AGAIN),
+        (Standing::ChangedByHand, ProblemKind::NotAsCommitted, by_hand),
         (Standing::ChangedBySkep, ProblemKind::NotAsCommitted, Standing::PUSH),
         (Standing::NotCompared, ProblemKind::Differs, Standing::COMPARE),
         (Standing::Paused, ProblemKind::Differs, "`skep serve resume` deploys it"),

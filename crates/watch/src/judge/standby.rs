@@ -36,9 +36,12 @@ pub fn standbys(view: &ClusterView<'_>, swarm: &SwarmSnapshot, at: Timestamp) ->
 pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &SwarmSnapshot) {
     use ProblemKind::{Crashes, DeployFailed, NodeDown, RolledBack, UpdateFailed};
     let Some(catalog) = &catalog(input.view, swarm, input.at) else { return };
-    for problem in problems.iter_mut() {
+    for problem in problems.iter_mut().filter(|problem| !problem.waits_for_data()) {
         let way = match (problem.kind, &problem.subject) {
-            (NodeDown, Subject::Node(node)) if !input.view.hosts.contains_key(node) => {
+            (NodeDown, Subject::Node(node))
+                if !input.view.hosts.contains_key(node)
+                    && input.health.member(node).is_none_or(|it| it.state != "ready") =>
+            {
                 take_over::advice(catalog, node)
             }
             (DeployFailed | UpdateFailed | RolledBack | Crashes, Subject::Service(name)) => swarm

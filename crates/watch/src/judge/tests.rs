@@ -1,5 +1,6 @@
 use serde_json::{Value, json};
 use skep_agent::facts::Usage;
+use skep_agent::host::failing::Failing;
 use skep_inventory::model::Role;
 use skep_world::{World, down, know, lead};
 
@@ -295,4 +296,33 @@ fn an_old_container_beside_its_service_is_found_in_the_facts_of_that_node() {
         let look = look_at(&world, Some(observed.clone()), &Ledger::default());
         assert_eq!(kinds(&look).contains(&TwoWriters), is_found, "{container} on {node}");
     }
+}
+
+#[test]
+fn a_failing_board_is_an_error_that_gets_a_message() {
+    for (failing, kind) in [
+        (Failing::ReadOnly("/".into()), DiskFailed),
+        (Failing::Errors("/".into()), DiskFailed),
+        (Failing::Full("/".into(), Vec::new()), DiskFull),
+        (Failing::HungEngine, NodeDown),
+    ] {
+        let mut world = three();
+        world.facts_mut("n2").surroundings.hardware.failing = Some(failing);
+        let look = look(&world);
+        assert_eq!(kinds(&look), [kind]);
+        assert_eq!(look.problems[0].finding.severity, Severity::Error);
+    }
+}
+
+#[test]
+fn a_further_fault_of_the_backups_is_another_cause_and_other_words_are_not() {
+    let cause = |failure: Option<&str>| {
+        let mut world = three();
+        let state = &mut world.facts_mut("n2").backup.insert(Box::default()).state;
+        state.damage = Some(Fault::new("nodes/n2", "invalid data"));
+        state.failure = failure.map(|words| Fault::new("nas", words));
+        look(&world).problems.iter().find(|problem| problem.kind == BackupFailed).unwrap().finding.cause
+    };
+    assert_ne!(cause(None), cause(Some("no route")));
+    assert_eq!(cause(Some("timed out")), cause(Some("no route")));
 }

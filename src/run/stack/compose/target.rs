@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::folders::is_folder;
+use skep_agent::host::failing::Failing;
 use skep_agent::project::Request;
 use skep_agent::server::data::Depth;
 use skep_docker::{Container, SwarmSnapshot};
@@ -209,6 +210,16 @@ impl Target<'_> {
         let old = &self.read_node(from, wanted, local).await?;
         if old.note.is_none() {
             return Ok(None);
+        }
+        if old.failing.as_ref().is_some_and(Failing::stops_writes) {
+            let message = format!(
+                "the disk of {from} takes no files, so {} can only leave it through its backups",
+                self.name
+            );
+            let help = format!(
+                "run `skep volume backup --limit {from}`, and switch {from} off; `skep up` then names the restores"
+            );
+            return Err(Failure::failed(message).help(help));
         }
         let route = Route { wanted, from, old, to, inventory: connections.run.inventory, swarm };
         let ask = async |node, depth| {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 use skep_agent::backup::places::{PROGRAM, SWARM_FILE, repository_parts};
 use skep_agent::backup::stored::{Answer, Question};
-use skep_agent::backup::{State, lost, restic_cause, restic_fault};
+use skep_agent::backup::{State, damage, lost, restic_cause, restic_fault};
 use skep_agent::host::Fault;
 use skep_base::words::shell_word;
 use skep_inventory::model::NodeName;
@@ -111,7 +111,12 @@ pub async fn write_part(
     path: &str,
     to: &mut tokio::fs::File,
 ) -> Result<(), Fault> {
-    explained(of, reader.run_script(&command(of, &["dump", id, path], super::LIMIT), u64::MAX, to).await)
+    explained(
+        reader,
+        of,
+        reader.run_script(&command(of, &["dump", id, path], super::LIMIT), u64::MAX, to).await,
+    )
+    .await
 }
 
 async fn read(
@@ -122,7 +127,8 @@ async fn read(
     most: u64,
 ) -> Result<Vec<u8>, Fault> {
     let mut printed = Vec::new();
-    explained(of, reader.run_script(&command(of, arguments, seconds), most, &mut printed).await)
+    explained(reader, of, reader.run_script(&command(of, arguments, seconds), most, &mut printed).await)
+        .await
         .map(|()| printed)
 }
 
@@ -131,12 +137,16 @@ fn command(of: &NodeName, arguments: &[&str], seconds: u64) -> String {
     format!("timeout -v -s KILL {seconds} {PROGRAM} backup restic {}", words.join(" "))
 }
 
-fn explained(of: &NodeName, ended: Result<Status, Fault>) -> Result<(), Fault> {
+async fn explained(reader: &HostSession, of: &NodeName, ended: Result<Status, Fault>) -> Result<(), Fault> {
     let cause = match ended {
         Ok(Status { code: Some(0), .. }) => return Ok(()),
         Ok(Status { code: Some(_), stderr }) => restic_cause(stderr.trim()),
         Ok(Status { code: None, .. }) => "the connection was lost".to_owned(),
         Err(fault) => fault.cause,
     };
+    if damage::is_reported(&cause) {
+        // The fault itself names the repair.
+        let _ = reader.output_of_agent(damage::COMMAND, &of.0).await;
+    }
     Err(restic_fault(format!("the backups of {of}"), &cause))
 }

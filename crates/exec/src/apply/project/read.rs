@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_agent::facts::project_state;
 use skep_agent::facts::projects::{NOTE, ProjectContainer};
 use skep_agent::host::Fault;
+use skep_agent::project::Request;
 use skep_agent::project::folder::Owner;
 use skep_agent::project::store::{NEXT, PREVIOUS};
 use skep_agent::server::data::{Depth, Question};
@@ -29,8 +30,9 @@ impl Compose<'_> {
         let script = format!(
             "for file in {CURRENT} {NOTE} {PREVIOUS} {NEXT}; do [ ! -e \"$folder/$file\" ] || cat \"$folder/$file\"; printf '\\0'; done"
         );
-        let (printed, engine, existing) =
-            tokio::join!(self.run(&script), self.read_engine(), self.existing(paths));
+        let disk = crate::project::ask(self.session, &Request::Disk);
+        let (printed, engine, existing, failing) =
+            tokio::join!(self.run(&script), self.read_engine(), self.existing(paths), disk);
         let mut on_node = engine.map_err(|error| self.fault(error))?;
         let printed = String::from_utf8_lossy(&printed?).into_owned();
         let [last, note, previous, next] = &Vec::from_iter(printed.split_terminator('\0'))[..] else {
@@ -50,6 +52,7 @@ impl Compose<'_> {
         on_node.previous = Document::read(previous.as_bytes());
         on_node.is_unfinished = !next.is_empty();
         on_node.storage.extend(existing?);
+        on_node.failing = failing?;
         on_node.follow_containers();
         Ok(on_node)
     }

@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use skep_agent::backup::peers::{HOST_KEY, Holding, Peer};
+use skep_agent::host::failing::Failing;
 use skep_inventory::backup::OnNodes;
 use skep_inventory::model::{Node, NodeName};
 
-use crate::cluster::{ClusterView, advertise};
+use crate::cluster::{ClusterView, advertise, failing};
 
 /// Where the repositories are after a plan, and how they get there.
 #[derive(Debug, Default)]
@@ -68,13 +69,14 @@ impl<'a> Assigner<'a> {
     fn keep(&mut self, name: &str) -> bool {
         let closed = self.closed_on(name);
         let Some(holder) = self.holder(name) else { return false };
-        let now = if self.wanted.holders.contains(&holder.name) {
+        let now = if self.wanted.holders.contains(&holder.name) && !is_read_only(self.view, &holder.name) {
             self.nearness(name, &holder.name)
         } else {
             Nearness::Own
         };
         // All nodes have to learn of a new holder.
-        let may_move = self.view.seen().all(|(node, _)| gets_settings(self.view, &node.name));
+        let may_move = !is_read_only(self.view, &name.into())
+            && self.view.seen().all(|(node, _)| gets_settings(self.view, &node.name));
         let moves = may_move && self.candidates().any(|other| self.nearness(name, other) < now);
         if moves || self.leaving.contains(&holder.name) {
             return false;
@@ -137,14 +139,19 @@ impl<'a> Assigner<'a> {
 
     /// The holders of a repository in the settings of all nodes. Its own node knows best.
     fn noted_holders(&self, name: &str) -> impl Iterator<Item = &'a String> {
-        let hosts = self.view.hosts.get(&name.into()).into_iter().chain(self.view.hosts.values());
+        // A disk that takes no files keeps its old settings.
+        let (stale, current): (Vec<_>, Vec<_>) =
+            self.view.hosts.values().partition(|host| failing::stops_writes(host));
+        let hosts = self.view.hosts.get(&name.into()).into_iter().chain(current).chain(stale);
         hosts.filter_map(move |host| Some(&Peer::holder_of(&host.facts.backup.as_ref()?.peers, name)?.name))
     }
 
     /// The holders that can get a repository now.
     fn candidates(&self) -> impl Iterator<Item = &'a NodeName> {
         let stays = |node: &NodeName| self.assignment.peers.iter().any(|peer| peer.name == node.0);
-        self.wanted.holders.iter().filter(move |node| self.view.hosts.contains_key(node) && stays(node))
+        let is_sound =
+            |node: &NodeName| self.view.hosts.get(node).is_some_and(|host| failing::of(host).is_none());
+        self.wanted.holders.iter().filter(move |node| is_sound(node) && stays(node))
     }
 
     fn nearness(&self, name: &str, node: &NodeName) -> Nearness {
@@ -171,6 +178,10 @@ impl<'a> Assigner<'a> {
     fn move_from(&mut self, name: &str, source: &Node) {
         self.assignment.moves.extend(peer(self.view, source).map(|source| (name.to_owned(), source)));
     }
+}
+
+pub(super) fn is_read_only(view: &ClusterView<'_>, node: &NodeName) -> bool {
+    matches!(view.hosts.get(node).and_then(failing::of), Some(Failing::ReadOnly(_)))
 }
 
 /// Whether this run may change the settings of a node.

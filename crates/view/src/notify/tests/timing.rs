@@ -251,3 +251,16 @@ proptest! {
         prop_assert_eq!(open, BTreeSet::new());
     }
 }
+
+#[test]
+fn an_open_warning_about_backups_silences_no_later_cause() {
+    let failed = |sum| {
+        let mut problem = disk("n1", 99);
+        problem.kind = BackupFailed;
+        problem.finding.cause = skep_plan::cluster::Cause::Several(sum);
+        problem
+    };
+    let mut line = Timeline::default();
+    line.add(0, HOUR, failed(1)).add(HOUR, DAY, failed(2));
+    assert_eq!(told(&line, 3 * HOUR).len(), 2);
+}

@@ -1,0 +1,153 @@
+//! `skep-agent backup old-copies`: finds what restores and moves have set aside, measures copies, and removes them.
+
+use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::engine::LocalEngine;
+use super::files::{entries, files_below, remove_all};
+use super::folders::is_folder;
+use super::installed::is_local;
+use super::peers::Holding;
+use super::volume::{REPLACED, Volume, VolumeKind};
+use super::{State, job};
+use crate::host::mounts::{self, Row};
+use crate::host::{Fault, Host};
+
+/// The input is a [`Request`], and the output is an [`Answer`].
+pub const COMMAND: &str = "backup old-copies";
+
+/// What the controller wants.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Request {
+    /// All local volumes, and what is set aside in them, and in or beside these folders.
+    List(BTreeSet<String>),
+    /// Removes this one.
+    Remove(String),
+}
+
+/// Empty after a removal.
+pub type Answer = Result<Vec<Found>, Fault>;
+
+/// A volume, or a file or folder that is set aside.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Found {
+    /// Its name or its path.
+    pub name: String,
+    /// The volume or folder that it is a copy of, or is in. None for a repository.
+    pub of: Option<String>,
+    /// The size of its files.
+    pub bytes: u64,
+    /// When the newest one was changed, in seconds since 1970. 0 if it has none.
+    pub changed: u64,
+    /// Whether a container has it, other than a task that has ended.
+    pub is_used: bool,
+}
+
+pub(super) fn run(host: &Host) -> Result<(), Fault> {
+    let input = std::io::read_to_string(std::io::stdin()).unwrap_or_default();
+    let table = mounts::table(host);
+    let answer: Answer =
+        match serde_json::from_slice(input.as_bytes()).map_err(|error| Fault::new(COMMAND, error))? {
+            Request::List(folders) => list(host, &folders, &table),
+            Request::Remove(name) => remove(host, &name, &table).map(|()| Vec::new()),
+        };
+    println!("{}", serde_json::to_string(&answer).unwrap_or_default());
+    Ok(())
+}
+
+fn list(host: &Host, folders: &BTreeSet<String>, table: &[Row]) -> Answer {
+    let volumes = LocalEngine(host).volumes()?;
+    let mut all: Vec<Found> = Vec::new();
+    let mut add = |name: &str, path: &Path, of: Option<&str>| {
+        if all.iter().all(|known| known.name != name) {
+            all.push(Found {
+                name: name.to_owned(),
+                of: of.map(str::to_owned),
+                is_used: is_used(name, &volumes),
+                ..measure(path)
+            });
+        }
+    };
+    let mut places = Vec::from_iter(
+        folders.iter().filter(|name| is_local(table, name)).map(|name| (name, Path::new(name))),
+    );
+    for volume in &volumes {
+        if volume.kind == VolumeKind::Local {
+            add(&volume.name, &volume.path, Some(&volume.name));
+            places.push((&volume.name, &volume.path));
+        } else if volume.kind == VolumeKind::SetAside {
+            add(&volume.name, &volume.path, volume.name.split(".skep-").next());
+        }
+    }
+    // The innermost folder comes first.
+    for (of, place) in places.into_iter().rev() {
+        set_aside_at(place, table).iter().for_each(|path| add(&path.to_string_lossy(), path, Some(of)));
+    }
+    Holding::read(host).set_aside.iter().for_each(|path| add(path, path.as_ref(), None));
+    Ok(all)
+}
+
+/// The replaced files beside a folder, and at any depth in it.
+fn set_aside_at(folder: &Path, table: &[Row]) -> Vec<PathBuf> {
+    let real = folder.canonicalize().unwrap_or(folder.to_owned());
+    let start = format!("{}{REPLACED}", real.display());
+    let mut open = entries(real.parent().unwrap_or(&real));
+    open.retain(|path| path.to_string_lossy().starts_with(&start));
+    open.extend(entries(&real));
+    let mut found = Vec::new();
+    while let Some(path) = open.pop() {
+        if is_replaced(&path) {
+            found.push(path);
+        } else if table.iter().all(|row| row.at != path)
+            && path.symlink_metadata().is_ok_and(|entry| entry.is_dir())
+        {
+            open.extend(entries(&path));
+        }
+    }
+    found
+}
+
+fn is_replaced(path: &Path) -> bool {
+    path.to_string_lossy().rsplit_once(REPLACED).is_some_and(|(_, time)| time.parse::<u64>().is_ok())
+}
+
+fn measure(path: &Path) -> Found {
+    let mut found = Found::default();
+    for (_, file) in files_below(path) {
+        found.bytes += file.len();
+        found.changed = found.changed.max(file.mtime().unsigned_abs());
+    }
+    found
+}
+
+fn is_used(name: &str, volumes: &[Volume]) -> bool {
+    let own = volumes.iter().filter(|volume| Path::new(&volume.name).starts_with(name));
+    own.flat_map(|volume| &volume.users).any(|user| user.is_alive || user.service.is_none())
+}
+
+fn remove(host: &Host, name: &str, table: &[Row]) -> Result<(), Fault> {
+    let _lock = job::lock(host, &|_| ())?;
+    let engine = LocalEngine(host);
+    if is_used(name, &engine.volumes()?) {
+        return Err(super::swap::in_use(name));
+    }
+    let path = Path::new(name);
+    if !is_folder(name) {
+        engine.remove(name)?;
+        let Some(mut state) = State::read(host, 0)? else { return Ok(()) };
+        state.lose(name);
+        return state.write(host);
+    }
+    if !is_replaced(path) && !Holding::read(host).set_aside.iter().any(|own| own == name) {
+        return Err(Fault::new(name, "skep has not set it aside"));
+    }
+    if let Some(row) = table.iter().find(|row| row.at.starts_with(path)) {
+        return Err(
+            Fault::new(name, format!("{} is a mount point", row.at.display())).help("unmount it first")
+        );
+    }
+    if path.is_dir() { remove_all(path) } else { host.remove_file(path) }
+}

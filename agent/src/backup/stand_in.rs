@@ -1,0 +1,222 @@
+//! While the holder of a node is off or takes no files, another holder stands in.
+//!
+//! It gets a second repository of that node, such as `n2+n3` on n3. The state lists it like one of an earlier name. It has a
+//! stored state only while it is in use, and is removed a week after its last backup.
+
+use std::fs;
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+use super::cause::holder_fault;
+use super::holder::old_holder::OldHolder;
+use super::job::{self, Worker};
+use super::peers::{NODES, Peer};
+use super::places::{JOBS, STATE_TAG, repository_parts};
+use super::restic::Restic;
+use super::{Job, State, now};
+use crate::host::{Fault, Host, text};
+
+/// The note with the repository that has got the last state, if a stand-in has it.
+const CURRENT: &str = "/var/lib/skep/backup/stand-in";
+/// A stand-in needs all files once. So a frequent copy first gives the holder the time for a reboot.
+const REBOOT: Duration = Duration::from_secs(5 * 60);
+const KEPT: u64 = 7 * 86_400;
+/// A node in the same network takes a connection at once, however busy it is.
+const CONNECT: Duration = Duration::from_secs(2);
+
+/// The node that has a repository with this name. None unless it is a stand-in.
+pub fn of_repository(name: &str) -> Option<&str> {
+    Some(name.split_once('+')?.1)
+}
+
+/// The node that stands in now.
+pub(super) fn current(host: &Host) -> Option<String> {
+    of_repository(&text(host, &host.note(CURRENT))).map(str::to_owned)
+}
+
+fn is_on(peer: &Peer) -> bool {
+    peer.address.parse().is_ok_and(|address| {
+        TcpStream::connect_timeout(&SocketAddr::new(address, peer.port), CONNECT).is_ok()
+    })
+}
+
+/// A later state of one node has a later backup, or a later generation.
+fn progress(state: &State) -> Option<u64> {
+    state
+        .volumes
+        .values()
+        .map(|entry| entry.backup.as_ref().map_or(0, |last| last.time).max(entry.generation))
+        .max()
+}
+
+impl Restic<'_> {
+    /// The same for each node that could stand in. The present one comes first. Empty unless the target is `nodes`.
+    pub(super) fn stand_ins(&self) -> Vec<Self> {
+        let node = &self.settings.node;
+        let Some(holder) = self.holder(&self.own()) else { return Vec::new() };
+        let mut others = Vec::from_iter(
+            self.settings
+                .peers
+                .iter()
+                .filter(|peer| !peer.holds.is_empty() && *peer != holder && peer.name != *node),
+        );
+        let current = current(self.host);
+        others.sort_by_key(|peer| Some(&peer.name) != current.as_ref());
+        others
+            .iter()
+            .map(|peer| Self { stand_in: Some(format!("{node}+{}", peer.name)), ..self.clone() })
+            .collect()
+    }
+
+    /// Fails if the node with the repository is off, or takes no files. restic would try a read-only disk for a quarter of an hour.
+    /// A refused login is another matter, and is left to restic.
+    pub(super) fn try_holder(&self) -> Result<(), Fault> {
+        let Some(holder) = self.holder(&self.own()) else { return Ok(()) };
+        let probe = format!("@{}", self.this_node);
+        let commands = format!("-rmdir {probe}\nmkdir {probe}\nrmdir {probe}");
+        let tried = self.ask_server(&format!("sftp:{}:/{NODES}", holder.name), &commands);
+        let output = tried.map_err(|fault| holder_fault(&holder.name, &fault.cause))?;
+        if let Some(line) =
+            output.stderr.lines().find(|line| line.contains("connect to host") || line.contains("timed out"))
+        {
+            return Err(holder_fault(&holder.name, line));
+        }
+        if !output.success() && output.stderr.contains(": Failure") {
+            return Err(Fault::new(
+                format!("the holder {}", holder.name),
+                "its disk is read-only, or has no space left",
+            )
+            .help("`skep status` shows which"));
+        }
+        Ok(())
+    }
+
+    /// What was read in a repository, unless a stand-in has a later state of its node.
+    pub(super) fn or_at_stand_in(
+        &self,
+        repository: &str,
+        read: Result<Option<State>, Fault>,
+    ) -> Result<Option<State>, Fault> {
+        let state_at = |other: &Self| {
+            other.holder(&other.own()).filter(|peer| peer.name == self.this_node || is_on(peer))?;
+            other.state_in(&other.own()).ok()?
+        };
+        let stand_ins = self.as_node(repository_parts(repository).0).stand_ins();
+        let known = read.iter().flatten().find_map(progress);
+        let later = stand_ins
+            .iter()
+            .filter_map(state_at)
+            .filter(|state| progress(state) > known)
+            .max_by_key(progress);
+        if later.is_some() { Ok(later) } else { read }
+    }
+
+    /// Call this after a state was stored. The state on an earlier stand-in must not pass for the newest.
+    pub(super) fn note_holder(&self) -> Result<(), Fault> {
+        let last = text(self.host, &self.host.note(CURRENT));
+        let present = self.stand_in.as_deref().unwrap_or_default();
+        if self.holder(&self.own()).is_none() || last == present {
+            return Ok(());
+        }
+        let earlier = Self { stand_in: Some(last.clone()), ..self.clone() };
+        if !last.is_empty()
+            && earlier.try_holder().is_ok()
+            && let Ok(all) = earlier.snapshots(&earlier.own())
+        {
+            // If this fails, a restore still names the age of its copy.
+            let _ = earlier.leave_note(&State::default());
+            let _ = earlier
+                .forget(&Vec::from_iter(all.into_iter().filter(|one| one.has(STATE_TAG)).map(|one| one.id)));
+        }
+        self.host.write_note(CURRENT, present.as_bytes())
+    }
+}
+
+impl Worker<'_> {
+    /// Lets the rest of the job write to a stand-in, if it needs one. Fails if it finds none.
+    pub(super) fn choose_holder(&mut self) -> Result<(), Fault> {
+        let holder =
+            self.restic.holder(&self.restic.own()).filter(|holder| holder.name != self.settings.node);
+        if holder.is_none() || matches!(self.job, Job::Repair(_)) {
+            return Ok(());
+        }
+        let mark = job::file(self.host, "holder", "away");
+        let Err(away) = self.restic.try_holder() else {
+            let _ = fs::remove_file(mark);
+            return Ok(());
+        };
+        let _ = fs::File::create_new(&mark);
+        let may_reboot = mark
+            .metadata()
+            .and_then(|file| file.modified())
+            .is_ok_and(|time| time.elapsed().is_ok_and(|age| age < REBOOT));
+        if *self.job == Job::Frequent && may_reboot && current(self.host).is_none() {
+            return Err(away);
+        }
+        let is_ready = |other: &&Restic<'_>| {
+            other.try_holder().is_ok()
+                && other.exists(&other.own()).is_ok_and(|exists| exists || other.run(&["init"]).is_ok())
+        };
+        let Some(chosen @ Restic { stand_in: Some(name), .. }) = self.stand_ins.iter().find(is_ready) else {
+            return Err(away);
+        };
+        self.report(&format!(
+            "its holder takes no backups, so {} stands in",
+            of_repository(name).unwrap_or_default()
+        ));
+        if !self.state.earlier.contains(name) {
+            self.state.earlier.push(name.clone());
+        }
+        self.restic = chosen;
+        Ok(())
+    }
+
+    /// Removes the repositories on stand-ins that nothing needs any more. One whose node is off stays until a later night.
+    pub(super) fn remove_old_stand_ins(&mut self) -> Result<(), Fault> {
+        for name in self.state.earlier.clone() {
+            let peer = self.settings.peers.iter().find(|peer| of_repository(&name) == Some(&peer.name));
+            let Some(peer) =
+                peer.filter(|_| self.restic.stand_in.is_none() && !is_needed(&self.state, &name, now()))
+            else {
+                continue;
+            };
+            let old = OldHolder { host: self.host, peer, name: &name, local: JOBS.as_ref() };
+            if old.run("-rename config config.leaving").and_then(|_| old.remove()).is_ok() {
+                self.state.earlier.retain(|own| *own != name);
+                self.state
+                    .volumes
+                    .values_mut()
+                    .for_each(|entry| entry.history.retain(|one| one.node.as_ref() != Some(&name)));
+                self.state.write(self.host)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_needed(state: &State, repository: &str, now: u64) -> bool {
+    state.volumes.values().any(|entry| {
+        let counting = entry.history.iter().filter(|one| entry.failure.is_some() || one.time + KEPT > now);
+        counting.chain(&entry.backup).chain(&entry.larger).any(|one| one.node.as_deref() == Some(repository))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::Snapshot;
+
+    #[test]
+    fn a_stand_in_stays_for_a_week_and_while_it_has_the_newest_backup() {
+        let mut state = State::default();
+        state.add_backup(
+            "db",
+            Snapshot { node: Some("n2+n3".to_owned()), time: 1, ..Snapshot::default() },
+            None,
+        );
+        assert!(is_needed(&state, "n2+n3", 2 * KEPT));
+        state.add_backup("db", Snapshot { time: 2, ..Snapshot::default() }, None);
+        assert!(is_needed(&state, "n2+n3", KEPT));
+        assert!(!is_needed(&state, "n2+n3", 2 * KEPT));
+    }
+}
