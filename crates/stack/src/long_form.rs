@@ -270,6 +270,8 @@ mod tests {
             .remove(0);
         let mut problems = Vec::new();
         service(&mut node, &mut problems);
+        // Only Compose gets that.
+        node.take(&written_key("command"));
         (node, problems)
     }
 

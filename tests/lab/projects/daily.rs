@@ -94,6 +94,10 @@ impl Home<'_> {
             self.answers(FIRST, page, "kept");
         }
         self.bench.on(FIRST, &format!("grep -r 'respond node' {FOLDER}/.skep-replaced"));
+        self.run("skep stack rollback home");
+        self.answers(FIRST, "node", "kept");
+        self.run("skep up");
+        self.answers(FIRST, "three", "kept");
         self.restarts_nothing(FIRST, || {
             self.run(&format!("{PUSH} && skep serve now && skep plan --exit-code"))
         });

@@ -1,10 +1,11 @@
 //! What a version of a project takes from an earlier one.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde_json::json;
 use skep_agent::facts::projects::FOLDER;
-use skep_agent::project::write::Replaces;
+use skep_agent::project::write::Replaced;
 use skep_docker::text;
 
 use super::parts::{self, is_below};
@@ -71,29 +72,25 @@ pub fn taken_back(current: &Document, previous: &Document, keys: &[String]) -> D
     wanted
 }
 
-/// The version for the next rollback, once `current` runs with these files. It lacks the edits that the node has never had.
+/// The version for the next rollback, once `current` runs. It has the files that the node has really had, also its own edits.
 pub fn previous(
     current: &Document,
-    files: &FilePlan,
+    (files, replaced): (&FilePlan, &Replaced),
     last: Option<&Document>,
     before: Option<&Document>,
 ) -> Option<Document> {
-    let overwritten = files.changes.iter().filter(|change| change.replaces == Replaces::Anything);
-    let of_node = Vec::from_iter(overwritten.map(|change| &change.path).chain(&files.kept));
-    let without_those = |version: &Document| {
-        let mut version = version.clone();
-        let now = current.memory.files.files.clone().into_iter();
-        version.memory.files.files.extend(now.filter(|(path, _)| of_node.contains(&path)));
-        version
-    };
-    let is_replaced = |last: &Document| {
-        let mut last = last.clone();
-        if !of_node.is_empty() && last.memory.files == current.memory.files {
-            last.memory.revisions.clone_from(&current.memory.revisions);
-        }
-        runs_differently(&last, current)
-    };
-    last.map(without_those).filter(is_replaced).or_else(|| before.map(without_those))
+    let mut version = last.filter(|last| runs_differently(last, current)).or(before)?.clone();
+    let own = &mut version.memory.files.files;
+    let unwritten = files.kept.union(&files.news).map(|path| (path, files.record.files.get(path)));
+    let written = replaced.iter().map(|(path, had)| (path, had.as_ref()));
+    for (path, had) in BTreeMap::from_iter(unwritten.chain(written)) {
+        match had {
+            Some(had) if own.get(path).is_some_and(|known| known.sha256 == had.sha256) => continue,
+            Some(had) => own.insert(path.clone(), had.clone()),
+            None => own.remove(path),
+        };
+    }
+    Some(version)
 }
 
 /// Whether the containers of two versions differ, so that a rollback from one to the other does something.

@@ -18,7 +18,7 @@ use super::{Compose, masked};
 use crate::apply::millis;
 use crate::apply::stack::Waiting;
 use crate::fleet::HostSession;
-use crate::project::objection;
+use crate::project::{ask, objection};
 
 /// Executes an allowed plan on one node.
 pub struct ProjectExecutor<'a> {
@@ -178,8 +178,13 @@ impl<'a> ProjectExecutor<'a> {
         let compose = &self.compose;
         let mut current = rollout.wanted.clone();
         current.remember(&compose.containers().await?);
-        let previous =
-            earlier::previous(&current, &rollout.files, rollout.last.as_ref(), rollout.previous.as_ref());
+        let replaced = ask(compose.session, &Request::Replaced(home.clone())).await?;
+        let previous = earlier::previous(
+            &current,
+            (&rollout.files, &replaced),
+            rollout.last.as_ref(),
+            rollout.previous.as_ref(),
+        );
         compose.save(previous.iter().map(|previous| (PREVIOUS, previous.text()))).await?;
         if rollout.publishes {
             compose.publish(home, &current, &[]).await?;
