@@ -23,7 +23,7 @@ pub(crate) struct Run {
     text: String,
     /// What it would do if the user agreed.
     acts: BTreeSet<String>,
-    /// The labels with which it would keep services at their data.
+    /// The labels with which it would keep services at their data, and the data that would follow a project.
     pins: BTreeSet<String>,
     /// The services that stay with their nodes.
     waiting: BTreeSet<String>,
@@ -66,6 +66,9 @@ impl Run {
             self.acts.extend(plan.removals.iter().map(|removal| format!("remove {}", removal.name)));
             self.pins
                 .extend(plan.labels.iter().map(|label| format!("pin {} to {}", label.volume, label.node)));
+            let data =
+                plan.services.iter().flat_map(|service| &service.changes).filter(|line| line.key == "data");
+            self.pins.extend(data.filter_map(|line| line.after.clone()));
         }
     }
 
