@@ -7,6 +7,7 @@ mod calm;
 mod commands;
 mod edits;
 mod effect;
+mod failing;
 mod faults;
 mod files;
 mod home;
@@ -42,6 +43,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_life_with_rare_steps_keeps_all_rules", || live(vec![Life::read(RARE)])),
         ("a_life_with_a_project_and_a_job_keeps_all_rules", || live(vec![Life::read(SERVED)])),
         ("a_life_with_a_new_login_keeps_all_rules", || live(vec![Life::read(NEW_LOGIN)])),
+        ("a_life_with_failing_boards_keeps_all_rules", || live(vec![Life::read(FAILING)])),
         ("lives_of_a_home_keep_all_rules", || run(&HOME)),
         ("lives_of_a_disturbed_swarm_keep_all_rules", || run(&SWARM)),
         ("lives_of_volumes_keep_all_rules", || run(&VOLUMES)),
@@ -116,6 +118,15 @@ const NEW_LOGIN: &str = "5 trixie 3 1 Backup Floating Folder Holders
     add 1
     replace 1
     total-loss 1   # with all backups, so the folder has to start empty";
+
+const FAILING: &str = "7 trixie 3 3 Backup Serve Holders Firewall
+    unreadable 1
+    read-only 1
+    sshd 1
+    pack 1
+    hung 1
+    spoil 1
+    full 1";
 
 /// Where runs keep the pairs that they have seen, and the scripts and logs of their lives.
 fn folder() -> PathBuf {

@@ -23,6 +23,7 @@ mod due;
 mod edge;
 mod effect;
 mod engine;
+mod failing;
 mod faults;
 mod first_hour;
 mod first_login;

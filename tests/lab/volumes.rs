@@ -3,6 +3,7 @@
 mod before_update;
 mod contents;
 mod databases;
+mod failing;
 mod folders;
 mod history;
 mod holders;
@@ -28,7 +29,7 @@ const PASSWORD: &str = "open barley 'now'";
 const NAS: &str = "n3";
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![
+    let own: Vec<Test> = vec![
         ("volumes_of_databases_are_copied_whole_and_survive_kills", databases::run),
         ("volumes_come_back_after_the_loss_of_all_machines", house::run),
         ("no_service_starts_on_the_wrong_copy_of_a_volume", real_copy::run),
@@ -72,7 +73,9 @@ pub(crate) fn trials() -> Vec<Test> {
         ("databases_outlast_power_cuts_6_to_10", || power_cuts::run(5..10)),
         ("databases_outlast_power_cuts_11_to_15", || power_cuts::run(10..15)),
         ("databases_outlast_power_cuts_16_to_20", || power_cuts::run(15..20)),
-    ]
+        ("a_bad_update_has_one_way_back_whatever_is_pushed", before_update::after_pushes),
+    ];
+    [own, failing::trials()].concat()
 }
 
 /// The section `backup` for the NAS, with more keys.

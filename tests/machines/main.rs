@@ -5,6 +5,7 @@
 
 mod addresses;
 mod board;
+mod card;
 mod edge;
 mod first_hour;
 mod hardware;
@@ -45,6 +46,7 @@ fn main() -> ExitCode {
         tests: [
             nfs::trials(),
             outage::trials(),
+            card::trials(),
             import::trials(),
             addresses::trials(),
             first_hour::trials(),

@@ -11,6 +11,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
+use nix::sys::statvfs::{FsFlags, statvfs};
 use serde_json::Value;
 use skep::lab::NodeStatus;
 
@@ -171,6 +172,12 @@ fn text(value: &Value) -> String {
 }
 
 impl Host {
+    /// Whether its engine was stopped by a signal.
+    pub(crate) fn hangs(&self) -> bool {
+        let read = |path: &str| fs::read_to_string(self.root.join(path)).unwrap_or_default();
+        read(&format!("proc/{}/stat", read("run/docker.pid").trim())).contains("(dockerd) T")
+    }
+
     fn read(init: u32) -> Option<Self> {
         let root = PathBuf::from(format!("/proc/{init}/root"));
         let routes = fs::read_to_string(format!("/proc/{init}/net/fib_trie")).ok()?;
@@ -187,7 +194,23 @@ impl Host {
                 ["task.id", "service.name"].map(|it| text(&labels[format!("com.docker.swarm.{it}")]));
             Container { id: text(&container["Id"]), task, service, labels }
         });
+        // On a read-only disk, the engine cannot note that a container has ended.
+        if host.is_read_only() {
+            let groups = host.groups_of_processes();
+            host.containers.iter_mut().for_each(|all| all.retain(|one| groups.contains(&one.id)));
+        }
         Some(host)
+    }
+
+    fn is_read_only(&self) -> bool {
+        let disk = statvfs(&self.root.join("var/lib/docker"));
+        disk.is_ok_and(|disk| disk.flags().contains(FsFlags::ST_RDONLY))
+    }
+
+    /// The control groups of all its processes, as one text.
+    fn groups_of_processes(&self) -> String {
+        let processes = fs::read_dir(self.root.join("proc")).into_iter().flatten().flatten();
+        processes.filter_map(|process| fs::read_to_string(process.path().join("cgroup")).ok()).collect()
     }
 
     fn json(&self, path: &str) -> Value {
@@ -220,6 +243,9 @@ impl Host {
 
     /// None if the engine does not answer in time, or with an error. A stopped engine is not asked, which would start it.
     pub(crate) fn get(&self, path: &str) -> Option<Value> {
+        if self.hangs() {
+            return None;
+        }
         let engine = fs::read_to_string(self.root.join("run/docker.pid")).ok()?;
         fs::metadata(self.root.join("proc").join(engine.trim())).ok()?;
         let mut socket = UnixStream::connect(self.root.join("run/docker.sock")).ok()?;

@@ -48,9 +48,9 @@ impl Home<'_> {
         }
     }
 
-    /// The board of a member, if it has power and a cable.
+    /// The board of a member, if it has power and a cable, and its engine does not hang.
     fn board_of<'v>(view: &'v View, member: &Member) -> Option<&'v str> {
-        let mut hosts = view.hosts.iter().filter(|(_, host)| host.has_link);
+        let mut hosts = view.hosts.iter().filter(|(_, host)| host.has_link && !host.hangs());
         Some(hosts.find(|(_, host)| host.identity.as_ref().is_some_and(|it| it.id == member.id))?.0)
     }
 

@@ -169,7 +169,7 @@ pub(super) fn flash(home: &mut Home, board: &'static str) {
 }
 
 /// Whether the swarm survives the loss of this board for good.
-fn is_dispensable(home: &Home, board: &str) -> bool {
+pub(super) fn is_dispensable(home: &Home, board: &str) -> bool {
     let view = home.machines.view();
     let own = view.member(board).map(|member| &member.id);
     let managers = Vec::from_iter(home.last_members.iter().filter(|member| member.is_reachable.is_some()));

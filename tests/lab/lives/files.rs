@@ -16,7 +16,8 @@ pub(super) const PLANTED: [&str; 4] =
     ["planted-word", "planted-password", "open barley", "cGk6b3BlbiBiYXJsZXk="];
 
 /// Adds a numbered row at each SIGUSR1. Like most programs, it makes a new store in an empty folder, and is slow to stop.
-pub(super) const STORE: &str = "touch /data/rows; trap 'echo $$(($$(wc -l </data/rows) + 1)) $$HOSTNAME >>/data/rows' USR1; \
+pub(super) const STORE: &str = "if grep -q broken /version; then rm /data/rows; echo spoilt >/data/junk; exit 1; fi; \
+    touch /data/rows; trap 'echo $$(($$(wc -l </data/rows) + 1)) $$HOSTNAME >>/data/rows' USR1; \
                      trap 'sleep 1; exit' TERM; sleep 99999 & while :; do wait; done";
 
 /// What the user changes in the compose file.

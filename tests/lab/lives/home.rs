@@ -45,6 +45,7 @@ pub(super) struct Home<'m> {
     pub(super) last_members: Vec<Member>,
     pub(super) last_services: Vec<Service>,
     pub(super) stuck: BTreeSet<String>,
+    pub(super) lacks_sshd: bool,
     /// What happens during the next command.
     pub(super) disturbance: Option<Disturbance>,
     pub(super) failures: Vec<Failure>,
@@ -112,6 +113,7 @@ impl<'m> Home<'m> {
             last_members: Vec::new(),
             last_services: Vec::new(),
             stuck: BTreeSet::new(),
+            lacks_sshd: false,
             disturbance: None,
             failures: Vec::new(),
             stopwatch: Stopwatch::default(),
@@ -232,8 +234,8 @@ impl<'m> Home<'m> {
         let [stdout, stderr] =
             files.each_ref().map(|file| File::create(file).expect("a file for the output"));
         let mut skep = bench.command(&["--yes", "--connect-timeout=4", "--reconnect=40"]);
-        // A board that is off is not booting.
-        skep.args(self.machines.faults.iter().take(1).map(|_| "--wait=0"));
+        // A board that is off, or has lost its sshd, is not booting.
+        skep.args((self.lacks_sshd || !self.machines.faults.is_empty()).then_some("--wait=0"));
         skep.args(command.split(' ')).env("DOCKER_CONFIG", bench.file("")).current_dir(bench.file(""));
         let stdin = File::open(bench.file("stdin")).expect("a file with the input");
         let mut child = skep.stdin(stdin).stdout(stdout).stderr(stderr).spawn().expect("skep starts");

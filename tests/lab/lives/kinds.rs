@@ -2,7 +2,7 @@
 
 use super::home::Home;
 use super::life::Feature::{self, Backup, Disk, Project, Serve, Shapes};
-use super::{advice, commands, edits, faults, import, keys, project, rare, served, shapes};
+use super::{advice, commands, edits, failing, faults, import, keys, project, rare, served, shapes};
 use crate::random::Random;
 
 /// Makes its choices and does them. Returns None, and has done nothing, if the home has nothing for it to work on.
@@ -85,5 +85,12 @@ pub(super) const KINDS: &[Kind] = &[
     kind("replace", Role::Plain, None, faults::replace),
     kind("disk", Role::Lasting, Some(Disk), faults::disk),
     kind("away", Role::Lasting, None, faults::away),
+    kind("read-only", Role::Plain, Some(Backup), failing::read_only),
+    kind("unreadable", Role::Plain, Some(Backup), failing::unreadable_file),
+    kind("full", Role::Plain, Some(Backup), failing::full_disk),
+    kind("hung", Role::Plain, Some(Backup), failing::hung_engine),
+    kind("sshd", Role::Plain, Some(Backup), failing::dead_sshd),
+    kind("pack", Role::Plain, Some(Backup), failing::damaged_pack),
+    kind("spoil", Role::Plain, Some(Serve), failing::bad_update),
     kind("heal", Role::Heals, None, faults::heal),
 ];

@@ -15,7 +15,7 @@ use crate::{hardware, plugins, registry};
 
 pub(super) const SERVER: &str = "n1";
 pub(super) const BOARDS: [&str; 5] = ["n2", "n3", "n4", "n5", "n6"];
-/// The tags of each image. The service `side` ends at once with the last one.
+/// The tags of each image. The service `side` ends at once with the last one, and a store also loses its rows.
 pub(super) const TAGS: [&str; 4] = ["v1", "v2", "v3", "broken"];
 
 /// What a blank card has.

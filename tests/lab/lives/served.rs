@@ -14,7 +14,7 @@ pub(super) const JOB: &str = "tick";
 
 impl Home<'_> {
     /// Returns whether `serve` has deployed it.
-    fn push(&mut self, compose: Compose) -> bool {
+    pub(super) fn push(&mut self, compose: Compose) -> bool {
         self.write_compose(compose);
         self.commit("");
         self.serve_now("")

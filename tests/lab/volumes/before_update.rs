@@ -28,6 +28,36 @@ pub(super) fn run() {
     by_commit(bench);
 }
 
+pub(super) fn after_pushes() {
+    let bench = &lab("pushes", None);
+    set_up(bench, "", "");
+    publish(bench, "bad", "bad");
+    let spoil = || {
+        push(bench, "bad", "");
+        skep(bench, "serve now").exits(1);
+        assert_eq!(bench.on("n2", "cat /var/lib/docker/volumes/web_db/_data/page"), "by-bad\n");
+    };
+    spoil();
+    skep(bench, WAY_BACK).exits(0);
+    skep(bench, "status").prints("revert that commit").never("`skep serve now` tries again");
+    push(bench, "bad", "other: label");
+    skep(bench, "serve now").exits(1).prints("which a rollback has taken back");
+    shows(bench, "n2", "web_db", "first");
+    push(bench, "latest", "");
+    skep(bench, "serve now").exits(0);
+
+    write_page(bench, "n2", "precious");
+    spoil();
+    push(bench, "latest", "");
+    skep(bench, "serve now").exits(0);
+    skep(bench, WAY_BACK).exits(0).never("app:bad");
+    shows(bench, "n2", "web_db", "precious");
+    skep(bench, "status").exits(0);
+
+    switch_off(bench, "n2");
+    skep(bench, "status").prints("--lost n2").never("rollback");
+}
+
 pub(super) fn of_a_project() {
     let bench = &lab("project", None);
     set_up(bench, "compose_on: n2", "");
@@ -98,6 +128,7 @@ fn by_tag(bench: &Bench) {
     skep(bench, WAY_BACK).exits(0);
     shows(bench, "n2", "web_db", "precious");
     write_page(bench, "n2", "later");
+    skep(bench, "serve now").exits(0);
     skep(bench, WAY_BACK).exits(0).says("has its earlier image");
     shows(bench, "n2", "web_db", "later");
 }

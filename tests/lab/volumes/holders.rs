@@ -35,7 +35,7 @@ pub(super) fn other_holders() {
     let first = backups(bench);
 
     // A move that fails leaves the repository in use.
-    let pack = format!("$(ls {HELD}/n2/data/*/* | head -n1)");
+    let pack = bench.on("n4", &format!("ls {HELD}/n2/data/*/* | head -n1"));
     bench.on("n4", &format!("echo >>{pack}"));
     up_with(bench, "holders: [n1, n2]").exits(1).says("have damaged files");
     bench.on("n4", &format!("truncate -s -1 {pack}"));
