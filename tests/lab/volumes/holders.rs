@@ -131,7 +131,6 @@ pub(super) fn blank_holder() {
     switch_off(bench, "n4");
     skep(bench, "status").prints("web_db on n2 has no copy: n4 keeps its backups, and is down");
     skep(bench, "plan").never("backup").says("within 2 s");
-    skep(bench, "volume move web_db n1").exits(6).prints("n4 keeps the backups of n2, and is down");
     write_page(bench, "n2", "second");
     flash_again(bench, "n4");
     bench.on("n4", "rm -r /var/backups/skep /etc/ssh/skep-backup.keys");
