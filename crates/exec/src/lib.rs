@@ -8,5 +8,9 @@ pub mod data;
 pub mod download;
 pub mod fleet;
 pub mod overlay;
-pub mod project;
 pub mod scheduler;
+
+/// The folder of a Compose project. The library exports `apply`, but not this part of it.
+pub mod project {
+    pub use crate::apply::project::folder::*;
+}

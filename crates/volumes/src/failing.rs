@@ -69,6 +69,7 @@ impl Catalog {
 pub fn way_out(catalog: &Catalog, view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> {
     let allows = |volume: &str, other: &NodeName| {
         catalog.member(other).is_some_and(|member| catalog.allows(volume, member))
+            && catalog.layout.missing_disk(volume, &other.0).is_none()
     };
     with_way_out(view, node, Some(&allows))
 }

@@ -2,6 +2,7 @@
 
 mod change;
 mod files;
+pub(crate) mod folder;
 mod logs;
 mod read;
 mod steps;

@@ -23,7 +23,7 @@ pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
     view.hosts.keys().filter_map(|node| finding(view, node)).collect()
 }
 
-/// Whether the services of a volume may run on a node.
+/// Whether a node has the disk for a volume, and its services may run there.
 pub type Allows<'a> = &'a dyn Fn(&str, &NodeName) -> bool;
 
 /// The error of one host, for a caller that has not read the services, and so cannot choose a node for them.
@@ -137,18 +137,17 @@ fn next_move(view: &ClusterView<'_>, node: &NodeName, host: &Host, allows: Allow
             && (!volume.starts_with('/')
                 || host.facts.backup.iter().any(|has| has.state.volumes.contains_key(volume)))
     };
-    let layout = crate::plan::layout::Layout::of(view.inventory);
     let takes = |other: &NodeName, volume: &str| {
         let is_active = view
             .membership()
             .named(other)
             .is_some_and(|it| it.state == "ready" && it.availability == "active");
-        is_active && of(&view.hosts[other]).is_none() && layout.missing_disk(volume, &other.0).is_none()
+        is_active && of(&view.hosts[other]).is_none() && allows(volume, other)
     };
     let mut own = all_places(view)
         .filter(|(name, volume, place)| *name == node.0 && *place == Place::Here && is_movable(volume));
     own.find_map(|(_, volume, _)| {
-        let others = view.hosts.keys().filter(|other| takes(other, &volume) && allows(&volume, other));
+        let others = view.hosts.keys().filter(|other| takes(other, &volume));
         let other =
             others.min_by_key(|other| all_places(view).filter(|(name, ..)| *name == other.0).count())?;
         Some(format!("volume move {} {other}", typed_word(&volume)))
