@@ -116,6 +116,10 @@ impl Node {
             }
             None => {
                 input.read_to_string(&mut text).await?;
+                // skep drops a request, also before its input, if one beside it has failed.
+                if text.is_empty() {
+                    return Ok(None);
+                }
                 return Ok(self.get(Request::Script(script_in(&text))).await);
             }
         }

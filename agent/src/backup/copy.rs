@@ -24,6 +24,16 @@ impl Worker<'_> {
         if names.is_empty() {
             (self.state.ran, self.state.failure) = (now(), copied.clone().err());
         }
+        if let Err(fault) = &copied {
+            let named = self
+                .state
+                .volumes
+                .iter_mut()
+                .filter(|(name, _)| names.contains(name) && **name != fault.what);
+            for (_, entry) in named.filter(|(_, entry)| entry.presence.is_copied()) {
+                entry.failure.get_or_insert_with(|| fault.clone());
+            }
+        }
         self.state.write(self.host)?;
         let failures = copied?;
         // If the target is full, this makes room for the next run.

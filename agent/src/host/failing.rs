@@ -54,7 +54,7 @@ pub(crate) fn of_disks(host: &Host) -> Option<Failing> {
         Some(Failing::NoInodes(at, _)) => {
             Some(Failing::NoInodes(at.clone(), fillers::find(host, &at, |one| one.files)))
         }
-        Some(read_only) => Some(read_only),
+        Some(other) => Some(other),
         None => {
             let log = logged_errors(host);
             let is_damaged =
@@ -70,7 +70,12 @@ pub(crate) fn takes_writes(host: &Host) -> bool {
 }
 
 fn system_disks<'t>(host: &Host, table: &'t [Row]) -> Vec<&'t Row> {
-    let disk = |path: &PathBuf| mounts::covering(table, &fs::canonicalize(host.path(path)).ok()?);
+    let disk = |path: &PathBuf| match fs::canonicalize(host.path(path)) {
+        Ok(real) => mounts::covering(table, &real),
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        // A damaged folder must not hide its disk.
+        Err(_) => mounts::covering(table, &host.path(path)),
+    };
     [SYSTEM.into(), engine_data::root(host)].iter().filter_map(disk).collect()
 }
 
@@ -79,7 +84,11 @@ fn against_writes(host: &Host, disk: &Row) -> Option<Failing> {
     if is_read_only(disk, host) {
         return Some(Failing::ReadOnly(at));
     }
-    let space = Space::of(&at).ok().filter(|space| space.size > 0)?;
+    // A sound disk always answers this.
+    let Ok(space) = Space::of(&at) else { return Some(Failing::Errors(at)) };
+    if space.size == 0 {
+        return None;
+    }
     // Most databases do not run as root, so they cannot use its reserve.
     if space.available < LEAST {
         return Some(Failing::Full(at, Vec::new()));
@@ -121,11 +130,22 @@ fn is_on(disk: &Row, name: &str, host: &Host) -> bool {
 /// The devices that have failed to read or write since the boot.
 fn logged_errors(host: &Host) -> Vec<String> {
     let log = File::options().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(host.path("/dev/kmsg"));
-    let Ok(mut log) = log else { return Vec::new() };
+    log.map(failed_devices).unwrap_or_default()
+}
+
+/// Each read returns one record.
+fn failed_devices(mut log: impl Read) -> Vec<String> {
     let mut devices = Vec::new();
     let mut record = [0; 8192];
-    while let Ok(length @ 1..) = log.read(&mut record) {
-        devices.extend(failed_device(&String::from_utf8_lossy(&record[..length])).map(str::to_owned));
+    loop {
+        match log.read(&mut record) {
+            Ok(length @ 1..) => {
+                devices.extend(failed_device(&String::from_utf8_lossy(&record[..length])).map(str::to_owned))
+            }
+            // The kernel has overwritten the next record, as it does in a flood of errors.
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => {}
+            Ok(0) | Err(_) => break,
+        }
     }
     devices.dedup();
     devices
@@ -156,6 +176,18 @@ mod tests {
         ] {
             assert_eq!(failed_device(record), device);
         }
+    }
+
+    #[test]
+    fn a_gap_in_the_log_does_not_end_it() {
+        struct Gap(Option<ErrorKind>);
+        impl Read for Gap {
+            fn read(&mut self, _: &mut [u8]) -> std::io::Result<usize> {
+                self.0.take().map_or(Ok(0), |kind| Err(kind.into()))
+            }
+        }
+        let log = Gap(Some(ErrorKind::BrokenPipe)).chain(&b"I/O error, dev sda, sector 8 op 0x0:(READ)"[..]);
+        assert_eq!(failed_devices(log), ["sda"]);
     }
 
     #[test]

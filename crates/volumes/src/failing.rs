@@ -1,11 +1,13 @@
 //! What a failing board, or one that only skep cannot read, means for moves and restores.
 
+use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::{Entry, unreadable};
 use skep_agent::host::failing::Failing;
 use skep_base::words::typed_word;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::failing::{described, with_way_out};
 use skep_plan::cluster::volume_backups::{age, contents};
+use skep_plan::cluster::volume_labels::{Place, all_places};
 use skep_plan::cluster::{ClusterView, DataRisk, Finding};
 
 use super::Catalog;
@@ -60,6 +62,12 @@ impl Catalog {
         Some(Absence { awaited: format!("{home}, which has {volume}, and {state}"), help })
     }
 
+    /// A project moves by its `compose_on`, and a folder only through its backups.
+    fn is_movable(&self, node: &NodeName, volume: &str) -> bool {
+        self.projects_with(node, &[volume.to_owned()]).is_empty()
+            && (!is_folder(volume) || self.entry(node, volume).is_some())
+    }
+
     fn move_away(&self, volume: &str, home: &NodeName) -> String {
         format!("`skep volume move {} {}`", typed_word(volume), self.other_node(volume, Some(home)))
     }
@@ -67,11 +75,15 @@ impl Catalog {
 
 /// The error of a failing board. It advises only a move that the services allow.
 pub fn way_out(catalog: &Catalog, view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> {
-    let allows = |volume: &str, other: &NodeName| {
-        catalog.member(other).is_some_and(|member| catalog.allows(volume, member))
-            && catalog.layout.missing_disk(volume, &other.0).is_none()
-    };
-    with_way_out(view, node, Some(&allows))
+    let own = all_places(view).filter(|(name, _, place)| *name == node.0 && *place == Place::Here);
+    let mut movable = own.map(|(_, volume, _)| volume).filter(|volume| catalog.is_movable(node, volume));
+    let next_move = movable.find_map(|volume| {
+        let other = catalog.other_node(&volume, Some(node));
+        let takes_it = view.hosts.contains_key(&other.as_str().into())
+            && catalog.layout.missing_disk(&volume, &other).is_none();
+        takes_it.then(|| format!("volume move {} {other}", typed_word(&volume)))
+    });
+    with_way_out(view, node, next_move)
 }
 
 /// Warns that a move leaves the files behind which the last backup could not read.

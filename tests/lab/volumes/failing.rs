@@ -160,7 +160,7 @@ fn flaws() {
     bench.on("n2", &format!("rm {DATA}/large"));
     skep(bench, "volume backup web_db").says("has shrunk");
     bench.on(NAS, "systemctl stop ssh");
-    skep(bench, "volume backup --limit n2").exits(1);
+    skep(bench, "volume backup web_db").exits(1);
     skep(bench, "status").prints("has shrunk").prints("has failed");
     bench.on(NAS, "systemctl start ssh");
     switch_off(bench, "n2");
@@ -182,6 +182,10 @@ fn flaws() {
 /// n4 is the holder of n2.
 fn stand_in() {
     let bench = &lab("stand-in", None);
+    set_up(bench, "to: nodes, holders: [n4]");
+    switch_off(bench, "n4");
+    skep(bench, "volume move web_db n1").exits(6).prints("n4 keeps the backups of n2, and is down");
+    switch_on(bench, "n4");
     set_up(bench, "to: nodes");
     switch_off(bench, "n4");
     skep(bench, "volume move web_db n1").exits(0);

@@ -23,16 +23,18 @@ pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
     view.hosts.keys().filter_map(|node| finding(view, node)).collect()
 }
 
-/// Whether a node has the disk for a volume, and its services may run there.
-pub type Allows<'a> = &'a dyn Fn(&str, &NodeName) -> bool;
-
 /// The error of one host, for a caller that has not read the services, and so cannot choose a node for them.
 pub fn finding(view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> {
-    with_way_out(view, node, None)
+    let host = view.hosts.get(node)?;
+    let has_volumes = || all_places(view).any(|(name, _, place)| name == node.0 && place == Place::Here);
+    match of(host) {
+        Some(failing) if host.facts.backup.is_some() && has_volumes() => Some(described(node, failing)),
+        _ => with_way_out(view, node, None),
+    }
 }
 
 /// The error of one host, with the command that gets its data out.
-pub fn with_way_out(view: &ClusterView<'_>, node: &NodeName, allows: Option<Allows<'_>>) -> Option<Finding> {
+pub fn with_way_out(view: &ClusterView<'_>, node: &NodeName, next_move: Option<String>) -> Option<Finding> {
     let host = view.hosts.get(node)?;
     let Some(failing) = of(host) else {
         return volume_backups::unreadable(node, host.facts.backup.as_ref()?);
@@ -51,8 +53,7 @@ pub fn with_way_out(view: &ClusterView<'_>, node: &NodeName, allows: Option<Allo
             format!("it has no backups, so copy its data while they are readable; {last}"),
         ));
     }
-    Some(match next_move(view, node, host, allows.unwrap_or(&|_, _| true)) {
-        Some(_) if allows.is_none() => described(node, failing),
+    Some(match next_move {
         Some(command) => Finding::of(
             node,
             message,
@@ -125,31 +126,4 @@ fn way_to_room(node: &NodeName, fillers: &[Filler]) -> String {
             "delete there what you do not need; `skep image prune --limit {node}` and `skep volume rm --old --limit {node}` offer more"
         ),
     }
-}
-
-/// The move of the first volume that the node has for a service. None if no sound node can take it.
-fn next_move(view: &ClusterView<'_>, node: &NodeName, host: &Host, allows: Allows<'_>) -> Option<String> {
-    let projects = &host.facts.surroundings.projects.notes;
-    let is_of_project =
-        |volume: &str| projects.iter().any(|note| note.contains(&serde_json::json!(volume).to_string()));
-    let is_movable = |volume: &str| {
-        !is_of_project(volume)
-            && (!volume.starts_with('/')
-                || host.facts.backup.iter().any(|has| has.state.volumes.contains_key(volume)))
-    };
-    let takes = |other: &NodeName, volume: &str| {
-        let is_active = view
-            .membership()
-            .named(other)
-            .is_some_and(|it| it.state == "ready" && it.availability == "active");
-        is_active && of(&view.hosts[other]).is_none() && allows(volume, other)
-    };
-    let mut own = all_places(view)
-        .filter(|(name, volume, place)| *name == node.0 && *place == Place::Here && is_movable(volume));
-    own.find_map(|(_, volume, _)| {
-        let others = view.hosts.keys().filter(|other| takes(other, &volume));
-        let other =
-            others.min_by_key(|other| all_places(view).filter(|(name, ..)| *name == other.0).count())?;
-        Some(format!("volume move {} {other}", typed_word(&volume)))
-    })
 }
