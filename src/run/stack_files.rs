@@ -120,10 +120,11 @@ fn compose_files(files: &Sources) -> Result<Vec<PathBuf>, Failure> {
 fn odd_name(name: &str) -> Option<&'static str> {
     let starts_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     let all_well = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-    match () {
-        () if name.is_empty() => Some("it is empty"),
-        () if !starts_well || !all_well => Some("use letters without accents, digits, `-` and `_`"),
-        () if name.len() > 50 => Some("it is longer than 50 characters"),
-        () => None,
+    if name.is_empty() {
+        return Some("it is empty");
     }
+    if !starts_well || !all_well {
+        return Some("use letters without accents, digits, `-` and `_`");
+    }
+    (name.len() > 50).then_some("it is longer than 50 characters")
 }

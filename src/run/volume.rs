@@ -120,12 +120,10 @@ async fn report_flaws(flow: &mut Workflow<'_>) {
         let entries = host.facts.backup.iter().flat_map(|has| &has.state.volumes);
         entries.filter_map(|(name, entry)| shrunk(node, name, entry)).for_each(|it| flow.run.warn(&it));
         // A new backup shares its data with the older ones.
-        let has = host
-            .facts
-            .backup
-            .iter()
-            .filter(|_| flow.accounts.get(node).is_some_and(|account| account.fault.is_none()));
-        flow.findings.extend(has.flat_map(|has| damaged(node, has)).map(|it| it.counted_as(Severity::Error)));
+        if flow.accounts.get(node).is_some_and(|account| account.fault.is_none()) {
+            let damage = host.facts.backup.iter().flat_map(|has| damaged(node, has));
+            flow.findings.extend(damage.map(|it| it.counted_as(Severity::Error)));
+        }
     }
 }
 

@@ -75,8 +75,10 @@ impl<'h> Restic<'h> {
     pub(super) fn of(host: &'h Host, folder: &'static str) -> Result<Self, Fault> {
         let settings = Settings::read(host, folder)?;
         let has_disk = takes_writes(host);
-        for folder in [CACHE, STATE].into_iter().filter(|_| has_disk) {
-            fs::create_dir_all(host.path(folder)).map_err(|error| Fault::new(folder, error))?;
+        if has_disk {
+            for folder in [CACHE, STATE] {
+                fs::create_dir_all(host.path(folder)).map_err(|error| Fault::new(folder, error))?;
+            }
         }
         let private = fs::DirBuilder::new().recursive(true).mode(0o700).create(host.path(JOBS));
         private.map_err(|error| Fault::new(JOBS, error))?;

@@ -175,11 +175,10 @@ impl Worker<'_> {
     pub(super) fn remove_old_stand_ins(&mut self) -> Result<(), Fault> {
         for name in self.state.earlier.clone() {
             let peer = self.settings.peers.iter().find(|peer| of_repository(&name) == Some(&peer.name));
-            let Some(peer) =
-                peer.filter(|_| self.restic.stand_in.is_none() && !is_needed(&self.state, &name, now()))
-            else {
+            let Some(peer) = peer else { continue };
+            if self.restic.stand_in.is_some() || is_needed(&self.state, &name, now()) {
                 continue;
-            };
+            }
             let old = OldHolder { host: self.host, peer, name: &name, local: JOBS.as_ref() };
             if old.run("-rename config config.leaving").and_then(|_| old.remove()).is_ok() {
                 self.state.earlier.retain(|own| *own != name);

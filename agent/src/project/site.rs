@@ -32,7 +32,7 @@ impl Site {
         Ok(site)
     }
 
-    /// None if nothing has this path.
+    /// None if the path does not exist.
     pub(super) fn find(host: &Host, home: &Home, path: &Path) -> io::Result<Option<(Self, Metadata)>> {
         match Self::open(host, home, path, Missing::Fail) {
             Ok(site) => Ok(site.folder.metadata(&site.name)?.map(|there| (site, there))),

@@ -87,8 +87,8 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
         let is_plain = |volume: &String| {
             other(volume) == on && catalog.without(volume, Some(node)) == Whereabouts::InBackups
         };
-        let help = if let Some(help) =
-            catalog.help_while_it_runs(node).filter(|_| departure != Departure::Replacement)
+        let help = if let Some(help) = catalog.help_while_it_runs(node)
+            && departure != Departure::Replacement
         {
             help
         } else if own.iter().any(|row| leaving_holder(catalog, row).is_some()) {

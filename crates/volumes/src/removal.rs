@@ -102,7 +102,8 @@ pub fn plan(catalog: &Catalog, found: BTreeMap<NodeName, Vec<Found>>, wanted: &W
         if !is_named && !is_swept {
             continue;
         }
-        match item.obstacle(catalog).or_else(|| item.doubt(catalog).filter(|_| !is_named)) {
+        let doubt = if is_named { None } else { item.doubt(catalog) };
+        match item.obstacle(catalog).or(doubt) {
             None => removal.items.push(item),
             Some(refusal) if is_named => removal.refusals.push(refusal),
             Some(warning) => removal.warnings.push(warning),

@@ -138,7 +138,10 @@ pub(super) fn untracked(run: &Run<'_>, (project, stack): &(Project, Stack)) -> O
 
 /// A function that says this of one absolute path.
 pub(super) fn untracked_test(run: &Run<'_>, stack: &str) -> Option<impl Fn(&PathBuf) -> bool + use<>> {
-    let folder = folder(run.inventory).filter(|_| is_served(run, stack) && is_checkout(run))?;
+    if !is_served(run, stack) || !is_checkout(run) {
+        return None;
+    }
+    let folder = folder(run.inventory)?;
     let way_up = String::from_utf8(git(run.inventory, &["rev-parse", "--show-cdup"])?).ok()?;
     let top = clean(&folder.join(way_up.trim()));
     let listed = git(run.inventory, &["ls-files", "-z", "--full-name", ":/"])?;

@@ -114,7 +114,7 @@ async fn reject(flow: &Workflow<'_>, manager: &Manager, rejected: &Rejected) -> 
         let note = |ledger: &mut Ledger| {
             for (service, lost) in rejected {
                 let image = lost.clone().or_else(|| ledger.failed_images.get(service).cloned());
-                // With this state, the newest image of its tag is left to the user.
+                // `skep serve` does not try an image with this state again.
                 if let Some(record) =
                     ledger.images.get_mut(service).filter(|it| matches!(it.state, ImageState::Failed(_)))
                 {

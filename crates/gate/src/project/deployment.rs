@@ -115,7 +115,7 @@ impl<'a> Deployment<'a> {
         wanted.memory_mut().anonymous = heirs.clone().unwrap_or_default();
         Rollout {
             wanted,
-            last: on_node.last.clone().filter(|_| self.data.is_none()),
+            last: if self.data.is_none() { on_node.last.clone() } else { None },
             previous: on_node.previous.clone(),
             changed: keys(&is_changed),
             started: keys(&|service| is_made(service) || condition(service.key) == Some(Condition::Stopped)),

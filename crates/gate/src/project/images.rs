@@ -79,7 +79,10 @@ pub fn choose_images(
 
 /// None unless the last files had the same name.
 fn last_image<'n>(service: ProjectService<'_>, on_node: &'n OnNode) -> Option<&'n str> {
-    let last = on_node.earlier()?.service(service.key).filter(|_| !images::is_only_local(service))?;
+    if images::is_only_local(service) {
+        return None;
+    }
+    let last = on_node.earlier()?.service(service.key)?;
     // The tag of another node says nothing here.
     let is_usable = on_node.former.is_none() || images::is_exact(last.image());
     (last.written_image() == service.image() && is_usable).then(|| last.image())

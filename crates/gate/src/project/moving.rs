@@ -121,7 +121,7 @@ impl Route<'_> {
             let contents = measured.found?.filter(|contents| !contents.is_remote);
             let volume = volumes.iter().find(|volume| volume.name == name);
             let anonymous =
-                volume.filter(|_| is_anonymous(&name)).map(|_| sizes.get(&name).copied().unwrap_or(0));
+                (volume.is_some() && is_anonymous(&name)).then(|| sizes.get(&name).copied().unwrap_or(0));
             let Some(bytes) = contents.map(|contents| contents.bytes).or(anonymous) else { continue };
             if plan.has(&name) {
                 continue;

@@ -85,7 +85,7 @@ impl Deployment<'_> {
         }
         let is_chosen =
             self.newer == NewerImages::Take || self.wanted.memory().image_ids.contains_key(service.key);
-        self.other_image(service).filter(|_| is_chosen).map(|change| vec![change])
+        if is_chosen { Some(vec![self.other_image(service)?]) } else { None }
     }
 
     /// The change if new containers would get another image of the node under the same name.

@@ -160,7 +160,10 @@ fn failure(node: &NodeName, state: &State, to: &str) -> Option<Finding> {
 
 /// Reports a volume whose newest backup is much smaller than an earlier one.
 pub fn shrunk(node: &NodeName, name: &str, entry: &Entry) -> Option<Finding> {
-    let earlier = entry.larger.as_ref().filter(|_| entry.presence != Presence::Gone)?;
+    if entry.presence == Presence::Gone {
+        return None;
+    }
+    let earlier = entry.larger.as_ref()?;
     let last = entry.backup.as_ref()?;
     let word = typed_word(name);
     let message = format!(

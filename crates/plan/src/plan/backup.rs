@@ -159,9 +159,11 @@ pub fn removal(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
         .filter_map(|(node, host)| Some((host.facts.backup.as_ref()?.state.failure.is_some(), node)))
         .min();
     let end = |node: &NodeName| {
-        let (node, action) = match view.hosts.get(node).filter(|_| !is_read_only(view, node)) {
-            Some(host) => (host.facts.backup.as_ref().and(Some(node))?, BackupAction::Remove),
-            None => (writer?.1, BackupAction::Retire { of: node.clone() }),
+        let (node, action) = match view.hosts.get(node) {
+            Some(host) if !is_read_only(view, node) => {
+                (host.facts.backup.as_ref().and(Some(node))?, BackupAction::Remove)
+            }
+            _ => (writer?.1, BackupAction::Retire { of: node.clone() }),
         };
         Some(step(node, action))
     };

@@ -58,7 +58,8 @@ impl Mapper<'_> {
         }
         let context = scalar::text(build.nearest("context")).unwrap_or_default();
         // The Dockerfile may be outside the context, or be ignored there.
-        if let Some(name) = build.get("dockerfile").and_then(scalar::text).filter(|_| !context.contains(':'))
+        if let Some(name) = build.get("dockerfile").and_then(scalar::text)
+            && !context.contains(':')
         {
             self.map(&mut Yaml::text(
                 Path::new(&context).join(name).to_string_lossy(),

@@ -76,7 +76,8 @@ fn restore_types(key: &str, value: &mut Value) {
     match value {
         Value::Object(map) if !NAMED.contains(&key) => {
             map.iter_mut().for_each(|(key, inner)| restore_types(key, inner));
-            if let Some(mode) = map.get_mut("mode").filter(|_| ["configs", "secrets"].contains(&key))
+            if ["configs", "secrets"].contains(&key)
+                && let Some(mode) = map.get_mut("mode")
                 && let Some(number) = mode.as_str().and_then(|octal| u32::from_str_radix(octal, 8).ok())
             {
                 *mode = number.into();

@@ -54,7 +54,10 @@ pub fn exact_name(service: ProjectService<'_>, images: &[Stored]) -> Option<Stri
         return Some(service.image().to_owned());
     }
     let written = Image::read(service.written_image());
-    let names = running.filter(|_| !has_build(service))?.names.iter().map(|name| Image::read(name));
+    if has_build(service) {
+        return None;
+    }
+    let names = running?.names.iter().map(|name| Image::read(name));
     let digest =
         names.filter(|name| name.repository() == written.repository()).find_map(|name| name.digest)?;
     Some(written.pinned(&digest))

@@ -135,7 +135,10 @@ impl LocalFiles {
 
 /// The paths of this computer that [`LocalFiles::read`] may read.
 pub fn paths<'p>(project: &'p Project, inventory: &Inventory) -> Vec<&'p Path> {
-    let all = project.sources.beside.values().filter(|_| inventory.compose_on(&project.name).is_some());
+    if inventory.compose_on(&project.name).is_none() {
+        return Vec::new();
+    }
+    let all = project.sources.beside.values();
     all.map(PathBuf::as_path).filter(|local| !has_inventory(local, inventory)).collect()
 }
 

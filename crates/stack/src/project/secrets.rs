@@ -110,7 +110,9 @@ impl Asked {
         let [uid, gid] = ["uid", "gid"].map(|key| text(&usage[key]).parse().ok());
         let mode = usage["mode"].as_u64().and_then(|mode| mode.try_into().ok());
         let mut asked = Self { uid, gid, mode, of_file, reader: None };
-        asked.reader = parts::user(service).filter(|_| asked.is_private());
+        if asked.is_private() {
+            asked.reader = parts::user(service);
+        }
         asked
     }
 
@@ -124,7 +126,7 @@ impl Asked {
 
     fn ending(&self, source: Source) -> String {
         let chosen = self.of_file.and_then(|(_, owner)| owner);
-        let author = source.owner().filter(|_| self.is_private() && self.of_file.is_some());
+        let author = if self.is_private() && self.of_file.is_some() { source.owner() } else { None };
         let (uid, gid) = chosen.or(self.reader).or(author).unwrap_or((0, 0));
         rights_ending((self.uid.unwrap_or(uid), self.gid.unwrap_or(gid)), self.mode())
     }

@@ -149,8 +149,8 @@ impl Sides<'_> {
         record.files.retain(|path, _| !self.knows_users_side(path));
         for (path, version) in &self.local.record.files {
             let mut version = version.clone();
-            if let Some(last) =
-                self.node.record.files.get(path).filter(|_| self.local.source == Source::Commit)
+            if let Some(last) = self.node.record.files.get(path)
+                && self.local.source == Source::Commit
             {
                 let is_program = version.mode & 0o100 != 0;
                 version.owner = last.owner;
@@ -191,7 +191,10 @@ impl Sides<'_> {
             if is_file && (is_edited || self.node.pending.contains_key(&path)) {
                 plan.news.insert(path.clone());
             }
-            let Some(sha256) = wanted.filter(|_| sets_rights) else { return };
+            if !sets_rights {
+                return;
+            }
+            let Some(sha256) = wanted else { return };
             Replaces::Version(sha256.clone())
         } else if let Some(untouched) = self.untouched(&path, plan) {
             untouched

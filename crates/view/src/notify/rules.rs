@@ -49,7 +49,7 @@ pub(super) fn calm(kind: ProblemKind) -> i64 {
     }
 }
 
-/// A sum of the cause of a problem, if another cause is another matter: another commit, or another fault of a look or a backup.
+/// A sum of the cause, for the problems that get a new message for each new commit or fault.
 pub(super) fn cause(problem: &Problem) -> Option<String> {
     if let Cause::Several(sum) = problem.finding.cause {
         return Some(format!("{sum:04x}"));

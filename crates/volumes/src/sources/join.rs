@@ -103,7 +103,9 @@ impl Catalog {
 
     fn add_held(&mut self, holder: &NodeName, has: &Installed, holding: &Holding) {
         // Commands read the first target, and a holder that was off may have an outdated repository.
-        let is_first_target = has.state.repository.starts_with(NODES);
+        if !has.state.repository.starts_with(NODES) {
+            return;
+        }
         let is_held = |note: &&State| {
             Peer::holder_of(&has.peers, &note.repository).is_some_and(|peer| peer.name == holder.0)
         };
@@ -114,7 +116,7 @@ impl Catalog {
             .iter()
             .filter(is_held)
             .chain(holding.standing_in.iter().filter(|note| newest(note).is_some()));
-        for note in notes.filter(|_| is_first_target) {
+        for note in notes {
             let of = NodeName::from(note.repository.as_str());
             if self.on_holders.get(&of).is_none_or(|(_, known)| newest(note) >= newest(known)) {
                 self.on_holders.insert(of, (holder.clone(), note.clone()));

@@ -140,7 +140,9 @@ impl Target<'_> {
         let decision = change.decide(&input);
         let mut shown = decision.plan().shown.clone();
         let mut transfers = Vec::new();
-        if let Some(manager) = self.manager.filter(|_| shown.problems.is_empty()) {
+        if let Some(manager) = self.manager
+            && shown.problems.is_empty()
+        {
             let needs = change.needs(answers, swarm);
             transfers =
                 Box::pin(image::transfer::plan(connections, manager, needs, logins, &mut shown)).await;
@@ -154,7 +156,10 @@ impl Target<'_> {
 
     /// Asks what only matters if something changes.
     async fn ask_about(&self, change: &ProjectChange, input: &mut ProjectInput<'_>) -> Result<(), Failure> {
-        let Some(rollout) = change.rollout().filter(|_| !change.shown.is_empty()) else { return Ok(()) };
+        let Some(rollout) = change.rollout() else { return Ok(()) };
+        if change.shown.is_empty() {
+            return Ok(());
+        }
         let has_ports = rollout.wanted.services().flat_map(parts::ports).next().is_some();
         let ask = async |session: &HostSession| {
             let ports = async {
