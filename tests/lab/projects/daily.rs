@@ -88,6 +88,7 @@ impl Home<'_> {
             ("echo old >inventory/home/mosquitto/mosquitto.db", "--keep", "node"),
             ("sed -i s/two/three/ inventory/home/Caddyfile", "--overwrite", "three"),
         ] {
+            self.bench.on(FIRST, &format!("chmod 604 {FOLDER}/Caddyfile"));
             let refused = self.shows(&format!("{edit}; ! skep up"), "both you and n2 have changed");
             self.answers(FIRST, "node", "kept");
             self.run(refused.split('`').find(|part| part.contains(choice) && part.contains(FOLDER)).unwrap());
@@ -98,6 +99,7 @@ impl Home<'_> {
         self.answers(FIRST, "node", "kept");
         self.run("skep up");
         self.answers(FIRST, "three", "kept");
+        assert_eq!(self.bench.on(FIRST, &format!("stat -c %a {FOLDER}/Caddyfile")), "604\n");
         self.restarts_nothing(FIRST, || {
             self.run(&format!("{PUSH} && skep serve now && skep plan --exit-code"))
         });

@@ -66,9 +66,13 @@ fn names_differences(change: &ProjectChange, input: &ProjectInput<'_>, verdict: 
     };
     let kept =
         Vec::from_iter(rollout.files.kept.iter().map(PathBuf::as_path).filter(|path| !is_expected(path)));
-    if !kept.is_empty() {
+    if let Some(first) = kept.first() {
+        let help = format!(
+            "if that is right, copy it to your computer; containers may only see it after `skep stack restart {}`; `skep up --overwrite {}` replaces it with yours",
+            change.shown.stack,
+            typed_word(&first.to_string_lossy())
+        );
         let message = format!("{} keeps its own version of {}", change.node, some_of(kept));
-        let help = "if that is right, copy it to your computer, or delete yours; `skep up --overwrite PATH` replaces it with yours";
         verdict.warnings.push(advice(message, help));
     }
 }

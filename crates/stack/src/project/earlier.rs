@@ -84,11 +84,14 @@ pub fn previous(
     let unwritten = files.kept.union(&files.news).map(|path| (path, files.record.files.get(path)));
     let written = replaced.iter().map(|(path, had)| (path, had.as_ref()));
     for (path, had) in BTreeMap::from_iter(unwritten.chain(written)) {
-        match had {
-            Some(had) if own.get(path).is_some_and(|known| known.sha256 == had.sha256) => continue,
-            Some(had) => own.insert(path.clone(), had.clone()),
-            None => own.remove(path),
+        let Some(had) = had else {
+            own.remove(path);
+            continue;
         };
+        // The rights are those that the user has asked for. Other ones would count as a change at the next deployment.
+        let known = own.entry(path.clone()).or_insert_with(|| had.clone());
+        known.sha256.clone_from(&had.sha256);
+        known.bytes = had.bytes;
     }
     Some(version)
 }

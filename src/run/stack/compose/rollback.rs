@@ -5,6 +5,7 @@ use std::time::Duration;
 use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::Manager;
 use skep_stack::compose::Document;
+use skep_stack::plan::ServiceAction;
 use skep_stack::project::{Remembers, earlier, images};
 
 use super::select::{Selected, Selection};
@@ -49,6 +50,15 @@ pub(crate) async fn deploy(
     let connections = flow.connections();
     let target = Target { connections, manager: Some(manager), swarm, name, node };
     let (shown, work) = Box::pin(target.plan_version(version)).await?;
+    let changes_nothing = shown.services.iter().all(|service| service.fate == ServiceAction::Unchanged)
+        && shown.unsettled.is_empty();
+    if changes_nothing && question.is_some() && work.is_some() {
+        let message = format!(
+            "a rollback of {name} would change no container; it leaves files alone that {node} has changed"
+        );
+        return Err(Failure::failed(message)
+            .help("edit such a file on the node, or deploy yours with `skep up --overwrite PATH`"));
+    }
     flow.run.show_stack(&shown);
     match work {
         Some(work) if question.is_none_or(|question| flow.may_go_on(question, shown.is_empty())) => {
