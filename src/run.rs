@@ -23,7 +23,7 @@ pub(crate) mod stages;
 pub(crate) mod volume;
 pub(crate) mod workflow;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -84,8 +84,14 @@ pub(crate) struct Run<'a> {
     undoes: Option<String>,
     /// What the user typed after the command.
     words: Vec<String>,
-    /// A node that the user calls lost. The first reading of the hosts does not wait for it.
-    lost: Option<NodeName>,
+    /// The nodes that the user calls lost. The first reading of the hosts does not wait for them.
+    lost: Vec<NodeName>,
+    /// The projects that get their data from the backups of those, each with its services that stay stopped.
+    arriving: BTreeMap<String, BTreeSet<String>>,
+    /// The nodes that were off on purpose at that reading.
+    away: std::sync::OnceLock<BTreeSet<NodeName>>,
+    /// Whether its host has a swarm that was given up, so that no safeguard applies to its tasks.
+    ignores_tasks: bool,
     /// The resources that this run reads on each node. None if they follow from the inventory.
     keys: Option<BTreeMap<NodeName, Vec<Key>>>,
 
@@ -229,7 +235,10 @@ impl<'a> Run<'a> {
             edit: None,
             before: None,
             words: Vec::new(),
-            lost: None,
+            lost: Vec::new(),
+            arriving: BTreeMap::new(),
+            away: Default::default(),
+            ignores_tasks: false,
             keys: None,
 
             owner: owner(common, &command, &id),
@@ -280,10 +289,26 @@ impl<'a> Run<'a> {
         (name, seen, Instant::now())
     }
 
+    /// Whether a node is off on purpose.
+    fn is_away(&self, node: &NodeName) -> bool {
+        self.away.get().is_some_and(|away| away.contains(node))
+    }
+
+    /// Whether a node that should answer does not.
+    pub(crate) fn misses_nodes(&self, fleet: &Fleet) -> bool {
+        fleet.unreachable.keys().any(|node| !self.is_away(node))
+    }
+
+    /// Whether this is a run of `skep node lost`.
+    fn replaces_lost_nodes(&self) -> bool {
+        !self.lost.is_empty() && self.command.follows_inventory()
+    }
+
     /// The command that continues this run.
     fn again(&self) -> Command {
         match &self.command {
             Command::UndoPlan => Command::Undo,
+            command if self.replaces_lost_nodes() => command.clone(),
             // The change is in the inventory by now.
             command if command.follows_inventory() && !command.only_plans() => Command::Up,
             command => command.clone(),
@@ -318,6 +343,13 @@ impl<'a> Run<'a> {
             .chain(values.into_iter().flatten())
             .chain(switches);
         words.map(|word| format!(" {word}")).collect()
+    }
+
+    /// The user's own `--limit`, as they have to type it again.
+    fn repeated_limit(&self) -> String {
+        let names = Vec::from_iter(self.common.limit.iter().map(|node| &*node.0));
+        let is_users = self.command.heeds_limit() || self.command == Command::SwarmBackup;
+        if names.is_empty() || !is_users { String::new() } else { format!(" --limit {}", names.join(",")) }
     }
 
     /// The nodes of the inventory with such names.

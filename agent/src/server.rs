@@ -16,6 +16,7 @@ mod outcome;
 pub mod overlay;
 pub mod pull;
 mod reach;
+pub mod release;
 pub mod serve;
 pub mod task_files;
 
@@ -56,6 +57,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             address.parse().map_err(io::Error::other).and_then(|it| hand_over::run(verb, it))
         }
         [overlay::COMMAND, ref addresses @ ..] => overlay::run(addresses),
+        [release::COMMAND] => release::run(),
         [data::COMMAND] => data::run(),
         [project::COMMAND] => {
             umask(Mode::S_IWGRP | Mode::S_IWOTH);

@@ -12,8 +12,8 @@ use skep_plan::cluster::join;
 use skep_plan::cluster::quorum::one_more;
 
 use super::limit::Scope;
-use crate::run::commands::members;
 use crate::run::commands::removal::{self, Remains};
+use crate::run::commands::{lost, members};
 use crate::run::console::candidates;
 use crate::run::driver::{self, Goal, Request};
 use crate::run::exit;
@@ -46,7 +46,7 @@ pub(super) enum NodeCommand {
     Hardware,
     /// Let nodes leave the swarm, then remove them from the inventory
     #[command(
-        after_help = "Examples:\n  skep node rm n4           Docker and its data stay on the host\n  skep node rm n4 --purge   also take skep off the host; volumes stay\n  skep node rm n1 n2 n3 --purge   all nodes: this ends the swarm"
+        after_help = "Examples:\n  skep node rm n4           Docker and its data stay on the host\n  skep node rm n4 --purge   also take skep off the host; volumes stay\n  skep node rm n1 n2 n3 --purge   all nodes: this ends the swarm\n  skep node rm 192.168.2.4 --purge   a machine that has left the inventory"
     )]
     Rm {
         #[command(flatten)]
@@ -55,6 +55,11 @@ pub(super) enum NodeCommand {
         #[arg(long)]
         purge: bool,
     },
+    /// Give all work of lost nodes to the others, from the copies of their data, and remove them from the inventory
+    #[command(
+        after_help = "Examples:\n  skep node lost n2\n  skep node lost n1 --to n3   n3 gets its projects and shares"
+    )]
+    Lost(lost::Arguments),
     /// Put another machine in the place of one that is off, with its name, role, labels and volumes
     #[command(after_help = "Example:\n  skep node replace n3 pi@192.168.2.9")]
     Replace {
@@ -74,7 +79,10 @@ pub(super) enum NodeCommand {
     Demote(NodeArgs),
     /// Move the tasks of nodes to others, for example before you switch a node off
     Drain(NodeArgs),
-    /// Let drained nodes run tasks again
+    /// Say that nodes are off on purpose: they are drained, and nothing waits for them or reports them
+    #[command(after_help = "Example:\n  skep node away n3   until `skep node activate n3`")]
+    Away(NodeArgs),
+    /// Let nodes that are drained or away run tasks again
     Activate(NodeArgs),
     /// Reboot nodes one after another: each is drained first, and is back with its tasks before the next one
     #[command(
@@ -95,12 +103,13 @@ impl NodeCommand {
         use NodeCommand::*;
         match self {
             Ls | Hardware => Scope::ReadOnly,
-            Add { .. } => Scope::AllNodes,
+            Add { .. } | Lost(_) => Scope::AllNodes,
             Replace { node, .. } => Scope::Named(vec![node.clone()]),
             Rm { nodes: named, .. }
             | Promote(named)
             | Demote(named)
             | Drain(named)
+            | Away(named)
             | Activate(named)
             | Reboot(named) => Scope::Named(named.nodes.clone()),
         }
@@ -129,10 +138,10 @@ pub(super) async fn run(common: &Common, command: NodeCommand) -> Result<u8, Fai
         NodeCommand::Promote(NodeArgs { nodes }) => change_roles(common, nodes, Role::Manager).await,
         NodeCommand::Demote(NodeArgs { nodes }) => change_roles(common, nodes, Role::Worker).await,
         NodeCommand::Reboot(NodeArgs { nodes }) => members::reboot(common, &nodes).await,
-        NodeCommand::Drain(NodeArgs { nodes }) => members::set_availability(common, &nodes, "drain").await,
-        NodeCommand::Activate(NodeArgs { nodes }) => {
-            members::set_availability(common, &nodes, "active").await
-        }
+        NodeCommand::Drain(NodeArgs { nodes }) => members::drain(common, &nodes).await,
+        NodeCommand::Away(NodeArgs { nodes }) => members::send_away(common, &nodes).await,
+        NodeCommand::Activate(NodeArgs { nodes }) => members::activate(common, &nodes).await,
+        NodeCommand::Lost(arguments) => Box::pin(lost::run(common, &arguments)).await,
     }
 }
 
@@ -214,10 +223,9 @@ async fn bring_up(
         before = Some(other_version(common, read_quietly(common)?, inventory).await?);
     }
     let request = Request {
-        inventory,
-        choices: choices(limited, changing),
         edit: Some(change),
         before: before.as_ref(),
+        ..Request::of(inventory, choices(limited, changing))
     };
     driver::run(limited, request, Goal::Apply).await
 }

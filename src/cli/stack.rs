@@ -10,10 +10,12 @@ pub(super) use args::Stack;
 
 use std::path::PathBuf;
 
+use skep_gate::Wish;
+
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Deploy;
-use crate::run::stack::{deploy, exec, logs, remove, rollback, spread, switch, volumes};
+use crate::run::stack::{deploy, exec, logs, remove, rollback, spread, stop, switch, volumes};
 use crate::run::volume::take_back;
 
 pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> {
@@ -25,6 +27,8 @@ pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> 
         Stack::Check(arguments) => config::check(common, &arguments),
         Stack::Exec(arguments) => exec::run(common, &arguments).await,
         Stack::Restart(arguments) => rollback::restart(common, &arguments).await,
+        Stack::Stop(arguments) => stop::run(common, &arguments, Wish::Stop).await,
+        Stack::Start(arguments) => stop::run(common, &arguments, Wish::Start).await,
         Stack::Import(arguments) => import::run(common, &arguments).await,
         Stack::SwitchBack { stack } => Box::pin(switch::back(common, &stack)).await,
         Stack::Ls(arguments) => ls::run(common, &arguments).await,

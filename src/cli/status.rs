@@ -62,6 +62,14 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     let next =
         NextStep::of(&run.view(&watched.fleet), &judged.look, ledger, checkout).map(|step| match step {
             NextStep::Run(command) => run.on_this_inventory(&command.arguments()),
+            NextStep::SwitchOn(ref nodes) if !watched.fleet.hosts.is_empty() => {
+                let names = Vec::from_iter(nodes.iter().map(|node| &*node.0)).join(" ");
+                format!(
+                    "{step}; if it is lost for good: `{}`",
+                    run.on_this_inventory(&format!("node lost {names}"))
+                )
+            }
+            NextStep::Commit => served::commit_command(&run),
             other => other.to_string(),
         });
     run.reporter.cue(Cue::Next(Vec::from_iter(next)));
@@ -73,9 +81,10 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
         || run.reporter.pause(|| messages::print(&deliveries, &common.printer())) == Some(true);
     let unreachable = &watched.fleet.unreachable;
     let accounts = &Accounts::new();
-    let code = match unreachable.is_empty() {
-        true => exit::of(judged.status.findings.is_empty() && have_arrived),
-        false => exit::UNREACHABLE,
+    let code = if run.misses_nodes(&watched.fleet) {
+        exit::UNREACHABLE
+    } else {
+        exit::of(judged.status.findings.is_empty() && have_arrived)
     };
     Ok(run.finish(&End { unreachable, accounts, findings: &[], code: Some(code) }))
 }

@@ -3,6 +3,7 @@
 
 pub(crate) mod backup;
 pub(crate) mod bundle;
+pub(crate) mod lost;
 pub(crate) mod members;
 pub(crate) mod power;
 pub(crate) mod removal;

@@ -25,6 +25,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
+use crate::run::stages::lost_nodes::Loss;
 use crate::run::stages::{STAGES, fresh_boards, restoring};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, stack};
@@ -37,6 +38,7 @@ pub(crate) struct Request<'a> {
     pub(crate) edit: Option<&'a InventoryChange<'a>>,
     /// The inventory without that change. With it, nodes outside the limit get what follows from the change.
     pub(crate) before: Option<&'a Inventory>,
+    pub(crate) loss: Loss,
 }
 
 /// How far a run goes.
@@ -52,20 +54,21 @@ pub(crate) enum Goal {
 impl<'a> Request<'a> {
     /// The inventory as its file has it.
     pub(crate) fn of(inventory: &'a WholeInventory, choices: Choices) -> Self {
-        Self { inventory, choices, edit: None, before: None }
+        Self { inventory, choices, edit: None, before: None, loss: Loss::default() }
     }
 }
 
 /// Reads the user's files and the hosts, goes through the stages, and returns the exit code.
 pub(crate) async fn run(common: &Common, request: Request<'_>, goal: Goal) -> Result<u8, Failure> {
-    let Request { inventory, choices, edit, before } = request;
+    let Request { inventory, choices, edit, before, loss } = request;
     let common = &common.with_one_plan();
     let applies = goal == Goal::Apply;
     let command = match goal {
         Goal::Plan { .. } => Command::Plan,
+        Goal::Apply if !loss.nodes.is_empty() => Loss::command(),
         Goal::Apply => edit.map_or(Command::Up, |edit| edit.command.clone()),
     };
-    let mut agenda = Agenda::read(common, inventory, &command)?;
+    let mut agenda = Agenda { loss, ..Agenda::read(common, inventory, &command)? };
     let choices = agenda.stacks.inform(choices);
     if let Some(code) = managers::refuse(common, inventory, &choices, command.clone(), applies)? {
         return Ok(code);
@@ -73,7 +76,13 @@ pub(crate) async fn run(common: &Common, request: Request<'_>, goal: Goal) -> Re
     ssh_key::offer_if_missing(common, inventory).await;
 
     let with_first_logins = OnceLock::new();
-    let run = Run { edit, before, ..Run::begin(common, inventory, choices, command, applies)? };
+    let run = Run {
+        edit,
+        before,
+        lost: agenda.loss.nodes.clone(),
+        words: agenda.loss.words.clone(),
+        ..Run::begin(common, inventory, choices, command, applies)?
+    };
     let mut flow = Workflow::open(run, applies).await?;
     refuse_early(&mut flow).await;
     agenda.agreed_logins = Box::pin(fresh_boards::offer(&mut flow, &with_first_logins)).await;
@@ -130,7 +139,7 @@ async fn show(mut flow: Workflow<'_>, agenda: &Agenda, if_pending: u8) -> Result
         }
     }
     common.cue(Cue::Present);
-    if !flow.fleet.unreachable.is_empty() {
+    if flow.run.misses_nodes(&flow.fleet) {
         flow.halt.get_or_insert(Halt::Unreachable);
     }
     Ok(flow.finish(if is_pending { if_pending } else { exit::OK }))

@@ -50,6 +50,13 @@ impl Run<'_> {
             && exit_code != exit::OK;
         let named = if needs_all { &[] } else { &nodes[..] };
         let mut next = next_steps(&self.again(), &self.repeated_arguments(), exit_code, named);
+        let typed = format!("{}{}", self.again(), self.repeated_arguments());
+        next.iter_mut()
+            .filter(|command| **command == typed)
+            .for_each(|command| *command += &self.repeated_limit());
+        if exit_code == exit::FAILED && self.would_fail_again(end) {
+            next.clear();
+        }
         if !differences.is_empty() {
             (self.sink)(Event::Verified { findings: differences });
             // All steps are done, so the same command would change nothing. Each difference names its own next step.
@@ -76,6 +83,15 @@ impl Run<'_> {
         exit_code
     }
 
+    /// Whether the errors of the run have cures of their own, without which the same command changes nothing.
+    fn would_fail_again(&self, end: &End<'_>) -> bool {
+        if self.command.follows_inventory() || self.stop.is_asked() {
+            return false;
+        }
+        let has_failed_step = end.accounts.values().any(|account| account.fault.is_some() || account.stopped);
+        !has_failed_step || self.command == Command::VolumeBackup
+    }
+
     /// The command as the user has to type it for this inventory.
     pub(crate) fn on_this_inventory(&self, command: &str) -> String {
         let path = &self.common.inventory;
@@ -89,7 +105,8 @@ impl Run<'_> {
         let account = end.accounts.get(node);
         let fault = account.and_then(|account| account.fault.clone()).or_else(|| end.fault(node));
         let changed = account.map_or(0, |account| account.changed);
-        let is_wanted = self.choices.includes(node);
+        let is_given_up = self.replaces_lost_nodes() && self.lost.contains(node);
+        let is_wanted = self.choices.includes(node) && !self.is_away(node) && !is_given_up;
         let outcome = if let Some(fault) = end.unreachable.get(node).filter(|_| is_wanted) {
             Outcome::Unreachable { fault: fault.clone() }
         } else if let Some(fault) = fault {

@@ -152,6 +152,11 @@ impl WholeInventory {
         Ok(Self(inventory))
     }
 
+    /// Its [`other_version`].
+    pub(crate) fn replaced_by(self, other: Inventory) -> Self {
+        Self(other)
+    }
+
     /// The same inventory for a run that leaves all stacks as they are.
     pub(crate) fn without_stacks(&self) -> Self {
         Self(Inventory { stacks: Vec::new(), ..self.0.clone() })

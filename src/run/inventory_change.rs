@@ -78,6 +78,11 @@ impl<'a> InventoryChange<'a> {
         Ok(Self { note: run.edit.map(|first| first.note.clone()).unwrap_or_default(), ..change })
     }
 
+    /// The text that was changed.
+    pub(super) fn before(&self) -> &str {
+        &self.before
+    }
+
     /// The state that the file will have.
     pub(super) fn file_state(&self) -> Option<FileState> {
         Some(FileState { sum: history::sum(&self.text), ..history::file_state(self.path)? })

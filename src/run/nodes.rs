@@ -4,6 +4,7 @@ pub(super) mod booting;
 pub(super) mod concurrent_runs;
 pub(crate) mod connections;
 pub(super) mod fleet;
+pub(crate) mod former;
 pub(super) mod history;
 pub(crate) mod manager;
 pub(super) mod outdated;

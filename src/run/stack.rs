@@ -23,6 +23,7 @@ pub(crate) mod rollback;
 mod select;
 pub(crate) mod served;
 pub(crate) mod spread;
+pub(crate) mod stop;
 pub(crate) mod switch;
 pub(crate) mod volumes;
 mod wanted;

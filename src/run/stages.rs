@@ -7,11 +7,13 @@ pub(super) mod floating;
 pub(super) mod fresh_boards;
 mod hosts;
 mod last_hooks;
+pub(super) mod lost_nodes;
 pub(super) mod placed;
 mod plugins;
 pub(super) mod restoring;
 pub(crate) mod serve_setup;
 mod services;
+pub(super) mod shares;
 mod swarm;
 pub(super) mod taken_out;
 
@@ -29,9 +31,11 @@ use crate::run::workflow::Workflow;
 pub(super) const STAGES: &[(Stage, &[Need])] = &[
     (FirstLogin, &[]),
     (CopiedCards, &[Done(FirstLogin)]),
-    (Hosts, &[Done(CopiedCards)]),
+    (LostMembers, &[Done(CopiedCards)]),
+    (Hosts, &[Done(LostMembers)]),
     (Swarm, &[Done(Hosts)]),
     (Data, &[Usable(Swarm)]),
+    (LostData, &[Done(Data)]),
     (Plugins, &[Done(Data)]),
     (Stacks, &[Done(Plugins)]),
     (OtherStacks, &[Done(Stacks)]),
@@ -42,6 +46,7 @@ pub(super) const STAGES: &[(Stage, &[Need])] = &[
     (Serve, &[Done(Swarm)]),
     // An address may be that of `skep serve`.
     (FloatingAddresses, &[Done(FirstTasks), Done(Serve)]),
+    (FirstBackups, &[Usable(Swarm)]),
     (LateImages, &[Done(Hosts)]),
     (PlacedFiles, &[]),
     (LastHooks, &[Done(Hosts)]),
@@ -51,9 +56,11 @@ pub(super) const STAGES: &[(Stage, &[Need])] = &[
 pub(super) enum Stage {
     FirstLogin,
     CopiedCards,
+    LostMembers,
     Hosts,
     Swarm,
     Data,
+    LostData,
     Plugins,
     Stacks,
     OtherStacks,
@@ -62,6 +69,7 @@ pub(super) enum Stage {
     Standbys,
     Serve,
     FloatingAddresses,
+    FirstBackups,
     LateImages,
     PlacedFiles,
     LastHooks,
@@ -87,7 +95,9 @@ impl Stage {
             // The plan of the hosts shows their steps.
             FirstLogin | CopiedCards | Swarm | FloatingAddresses | LastHooks => Vec::new(),
             // These only finish what other stages have begun.
-            Data | EndOfRestore | FirstTasks | Standbys | LateImages => Vec::new(),
+            Data | EndOfRestore | FirstTasks | Standbys | FirstBackups | LateImages => Vec::new(),
+            // `skep node lost` has named their work.
+            LostMembers | LostData => Vec::new(),
         }
     }
 
@@ -116,9 +126,11 @@ impl Stage {
         match self {
             FirstLogin => Box::pin(first_login::apply(flow, agenda)),
             CopiedCards => Box::pin(copied_cards::apply(flow, agenda)),
+            LostMembers => Box::pin(lost_nodes::forget(flow, agenda)),
             Hosts => Box::pin(hosts::apply(flow, agenda)),
             Swarm => Box::pin(swarm::apply(flow, agenda)),
             Data => Box::pin(services::follow_data(flow)),
+            LostData => Box::pin(lost_nodes::restore_data(flow, agenda)),
             Plugins => Box::pin(plugins::apply(flow, agenda)),
             Stacks => Box::pin(services::deploy(flow, agenda)),
             OtherStacks => Box::pin(services::pin_others(flow, agenda)),
@@ -127,6 +139,7 @@ impl Stage {
             Standbys => Box::pin(services::prepare_standbys(flow)),
             Serve => Box::pin(serve_setup::apply(flow)),
             FloatingAddresses => Box::pin(floating::apply(flow)),
+            FirstBackups => Box::pin(services::back_up_arrivals(flow, agenda)),
             LateImages => Box::pin(swarm::supply_again(flow, agenda)),
             PlacedFiles => Box::pin(placed::apply(flow, agenda)),
             LastHooks => Box::pin(last_hooks::apply(flow, agenda)),

@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::places::LAST_CHECK;
 use skep_agent::backup::{Purpose, Unrepairable};
+use skep_base::words::typed_word;
 use skep_event::Command;
 use skep_exec::fleet::HostSession;
 use skep_inventory::did_you_mean;
@@ -24,7 +25,7 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::volume_backups::{damaged, failed_runs, shrunk};
 use skep_plan::cluster::{Finding, Severity};
 use skep_plan::plan::backup::BackupAction;
-use skep_plan::plan::{Action, Plan, Step};
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_volumes::choice::{self, Choice};
 use skep_volumes::moves::{self, Move};
 use skep_volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
@@ -52,7 +53,9 @@ pub(crate) async fn back_up(
     if flow.fleet.busy {
         return Ok(flow.end_for_all().await);
     }
-    flow.run.words = names.to_vec();
+    flow.run.words = names.iter().map(|name| typed_word(name)).collect();
+    flow.run.words.extend((purpose == Purpose::Forced).then(|| "--force".to_owned()));
+    flow.run.words.extend(check.then(|| "--check".to_owned()));
     // No container shows a chosen folder that is not bound.
     let rules = inventory.backup.iter().flat_map(|backup| &backup.volumes);
     let chosen = rules.filter(|(name, rule)| is_folder(name) && rule.is_copied()).map(|(name, _)| name);
@@ -133,8 +136,21 @@ fn arrivals<'p>(plans: impl IntoIterator<Item = &'p Plan>) -> BTreeSet<NodeName>
     steps.filter(|step| is_first_backup(step)).map(|step| step.node.clone()).collect()
 }
 
-fn is_first_backup(step: &Step) -> bool {
+pub(super) fn is_first_backup(step: &Step) -> bool {
     matches!(step.action, Action::Backup(BackupAction::Copy { purpose: Purpose::Arrived, .. }))
+}
+
+/// Makes such backups, once the services run. Returns whether that is done.
+pub(super) async fn make_first_backups(flow: &mut Workflow<'_>, steps: Vec<Step>) -> bool {
+    let plan = Plan::of(PhaseName::Backup, steps);
+    if plan.is_empty() {
+        return true;
+    }
+    let nodes = arrivals([&plan]);
+    let is_done = execute::part(flow, plan).await;
+    flow.look_again().await;
+    warn_of_failed_backups(flow, &nodes);
+    is_done
 }
 
 /// Such a backup does not fail its run, because the services run. Call this after the hosts were read again.

@@ -7,12 +7,13 @@ use skep_docker::SwarmSnapshot;
 use skep_event::{Command, Event, Summary};
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{self, Accounts};
+use skep_exec::fleet;
 
 use skep_gate::{Allowed, Decision, Difference, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::checks::due::Check;
-use skep_plan::cluster::{ClusterView, Finding};
-use skep_plan::plan::Plan;
+use skep_plan::cluster::{Cause, ClusterView, Finding};
+use skep_plan::plan::{Plan, shutdown};
 use skep_view::report::Cue;
 
 use crate::run::checks::{cut_off, due, outcome};
@@ -131,6 +132,14 @@ impl<'a> Workflow<'a> {
         }
         self.run.unread.silent_engines(&self.fleet.hosts, plan);
         let mut shown = plan.clone();
+        if self.run.replaces_lost_nodes() {
+            // The first plan has said what becomes of their work.
+            shown.warnings.retain(|warning| {
+                warning.cause != Cause::Downtime
+                    && !warning.nodes.iter().any(|node| self.run.lost.contains(node))
+            });
+            shown.interruptions.clear();
+        }
         shown.warnings.extend(self.run.unread.take());
         (self.run.sink)(Event::Planned { plan: shown });
         if !plan.refusals.is_empty() {
@@ -237,12 +246,24 @@ impl<'a> Workflow<'a> {
             still_due = Box::pin(due::try_network_again(&mut self)).await;
         }
         Box::pin(due::keep(&mut self)).await;
+        Box::pin(self.name_drained_nodes()).await;
         let differences = std::mem::take(&mut self.differences);
         let mut differences = Box::pin(outcome::remaining(self.connections(), differences)).await;
         differences.extend(still_due);
         let code = self.run.finish_with(&self.result(code), differences);
         self.connections().leave().await;
         code
+    }
+
+    /// After Ctrl-C, the user has to know what stays out of service.
+    async fn name_drained_nodes(&mut self) {
+        if !self.run.stop.is_asked() || self.accounts.is_empty() {
+            return;
+        }
+        self.run.look_again_within(&mut self.fleet, fleet::SILENCE).await;
+        if let Some((finding, _)) = shutdown::not_started(&self.view()) {
+            self.run.warn(&finding);
+        }
     }
 
     /// Ends a run that is about services, so its summary has no nodes. `next` is the command that shows more.

@@ -143,6 +143,7 @@ impl<'a> Watcher<'a> {
         let answers = HostAnswers {
             view,
             unreachable: &unreachable,
+            returned: Vec::new(),
             silent: &silent,
             manager,
             is_served: true,

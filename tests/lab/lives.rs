@@ -44,6 +44,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_life_with_a_project_and_a_job_keeps_all_rules", || live(vec![Life::read(SERVED)])),
         ("a_life_with_a_new_login_keeps_all_rules", || live(vec![Life::read(NEW_LOGIN)])),
         ("a_life_with_failing_boards_keeps_all_rules", || live(vec![Life::read(FAILING)])),
+        ("a_life_with_lost_boards_keeps_all_rules", || live(vec![Life::read(LOST)])),
         ("lives_of_a_home_keep_all_rules", || run(&HOME)),
         ("lives_of_a_disturbed_swarm_keep_all_rules", || run(&SWARM)),
         ("lives_of_volumes_keep_all_rules", || run(&VOLUMES)),
@@ -51,6 +52,16 @@ pub(crate) fn trials() -> Vec<Test> {
     ];
     [lives, planted::trials()].concat()
 }
+
+/// The commands for a board that is lost, or off on purpose.
+const LOST: &str = "1 trixie 4 3 Backup Holders Serve Floating Firewall Project
+stop 1
+holiday 2
+give-up 3
+stop 4
+give-up 5
+add 6
+give-up 7";
 
 const HOME: Setting =
     Setting { nodes: &[3, 4], always: &[], sometimes: &Feature::ALL, kinds: &[], steps: 30 };

@@ -199,7 +199,14 @@ impl Bench {
 
     /// Runs skep to its end.
     pub(crate) fn skep(&self, arguments: &[&str]) -> Run {
-        Run::of(&self.command(arguments).stdin(Stdio::null()).output().expect("skep runs"))
+        let run = Run::of(&self.command(arguments).stdin(Stdio::null()).output().expect("skep runs"));
+        assert!(
+            !run.repeats_refused(arguments),
+            "`next:` repeats a refused command:\n{}{}",
+            run.stdout,
+            run.stderr
+        );
+        run
     }
 
     /// Runs skep as on another computer: with another inventory file, which has this text, and with other journals.
@@ -425,6 +432,19 @@ impl Run {
             stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
             stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
         }
+    }
+
+    /// Whether the run has refused the command with these arguments, and `next:` has nothing but that command.
+    pub(crate) fn repeats_refused(&self, arguments: &[&str]) -> bool {
+        let is_refused = [2, 6].contains(&self.code)
+            || ["Refused:", "Nothing can be done;"].iter().any(|words| self.stdout.contains(words));
+        let is_typed = |line: &str| match &Vec::from_iter(line.split_whitespace())[..] {
+            ["skep", "-i", _, words @ ..] | ["skep", words @ ..] => {
+                words.iter().all(|word| arguments.contains(word))
+            }
+            _ => false,
+        };
+        is_refused && self.stderr.lines().skip_while(|line| *line != "next:").any(is_typed)
     }
 
     /// Asserts the exit code, showing everything where it differs.

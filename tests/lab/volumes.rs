@@ -8,6 +8,7 @@ mod folders;
 mod history;
 mod holders;
 mod house;
+mod lost;
 mod mapped;
 mod node_commands;
 mod power_cuts;
@@ -75,7 +76,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("databases_outlast_power_cuts_16_to_20", || power_cuts::run(15..20)),
         ("a_bad_update_has_one_way_back_whatever_is_pushed", before_update::after_pushes),
     ];
-    [own, failing::trials()].concat()
+    [own, failing::trials(), lost::trials()].concat()
 }
 
 /// The section `backup` for the NAS, with more keys.

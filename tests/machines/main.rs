@@ -14,6 +14,7 @@ mod harness;
 mod import;
 #[path = "../lab/laptop.rs"]
 mod laptop;
+mod lost;
 mod nfs;
 mod outage;
 #[path = "../lab/phone.rs"]
@@ -47,6 +48,7 @@ fn main() -> ExitCode {
             nfs::trials(),
             outage::trials(),
             card::trials(),
+            lost::trials(),
             import::trials(),
             addresses::trials(),
             first_hour::trials(),

@@ -70,7 +70,11 @@ fn each_command_with_a_plan_has_a_case() {
         UndoPlan UpgradePlan StackDiff Audit Ssh SwarmUnlock ImagePush ImageRm ImagePrune ImageLs Bundle Outdated Serve
         StackLs StackPs StackLogs StackExec StackRecreateVolumes VolumeLs
     );
-    for command in commands.map(|command| command.to_string()) {
+    for command in commands
+        .iter()
+        .map(ToString::to_string)
+        .chain(["node lost", "node away", "stack stop"].map(str::to_owned))
+    {
         assert!(
             SCENES.iter().flat_map(Scene::cases).any(|case| case.command.starts_with(&command)),
             "{command}"

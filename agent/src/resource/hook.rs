@@ -133,6 +133,12 @@ impl Kind for Hook {
     }
 
     fn describe(change: &Change) -> Description {
+        // The first line of skep's own script says what it does.
+        if change.id.phase == "repair"
+            && let Some((title, _)) = change.text.strip_prefix("# ").and_then(|text| text.split_once('\n'))
+        {
+            return Description::line(title);
+        }
         let what = match &change.script {
             Some(script) => script.file_name().unwrap_or_default().to_string_lossy().into_owned(),
             None => first_line(&change.text),

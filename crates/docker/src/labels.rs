@@ -16,6 +16,9 @@ pub const VERSION_OF: &str = "skep.version-of";
 /// Node label that binds a member to its name in the inventory.
 pub const NODE_LABEL: &str = "skep.node";
 
+/// The label of a drained member that is off on purpose.
+pub const AWAY: &str = "skep.away";
+
 /// The label of a container with the name of its service.
 pub(crate) const SERVICE: &str = "com.docker.swarm.service.name";
 

@@ -157,7 +157,18 @@ impl Member {
 
     /// Whether its tasks have to move away.
     pub fn is_drained(&self) -> bool {
-        self.availability == Availability::Drain
+        self.availability() == Availability::Drain
+    }
+
+    /// Whether its owner has said that it is off on purpose.
+    pub fn is_away(&self) -> bool {
+        self.is_drained() && self.labels().get(crate::AWAY).is_some()
+    }
+
+    /// How a swarm would list a node with this result of `uname -m`.
+    pub fn expected(name: &str, role: MemberRole, machine: &str) -> Self {
+        Self::from(json!({"Description": {"Platform": {"Architecture": machine, "OS": "linux"}}}))
+            .newcomer(name, role)
     }
 
     /// Whether its tasks stay as they are.

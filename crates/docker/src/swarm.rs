@@ -12,6 +12,7 @@ mod scheduled;
 mod service;
 mod snapshot;
 mod spec;
+mod stopped;
 mod task;
 mod template;
 

@@ -109,7 +109,10 @@ use Command::*;
 impl Command {
     /// Whether it makes the hosts as the inventory says, or shows how it would.
     pub fn follows_inventory(&self) -> bool {
-        matches!(self, Plan | Up | NodeAdd | NodePromote | NodeDemote | NodeReplace)
+        match self {
+            Other(name) => name == "node lost",
+            known => matches!(known, Plan | Up | NodeAdd | NodePromote | NodeDemote | NodeReplace),
+        }
     }
 
     /// Whether its result is a plan.

@@ -3,6 +3,7 @@
 use skep_agent::backup::old_copies;
 use skep_agent::host::Fault;
 use skep_agent::server::data::{Answer, COMMAND, Question};
+use skep_agent::server::release;
 
 use crate::fleet::HostSession;
 
@@ -16,5 +17,11 @@ pub async fn ask(session: &HostSession, question: &Question) -> Result<Answer, F
 pub async fn old_copies(session: &HostSession, request: &old_copies::Request) -> old_copies::Answer {
     let printed =
         session.output_of_agent(old_copies::COMMAND, &serde_json::json!(request).to_string()).await?;
+    serde_json::from_str(&printed).map_err(|error| Fault::new(session.node(), error))?
+}
+
+/// Stops what uses a share of an old server, and unmounts it.
+pub async fn release(session: &HostSession, share: &release::OldShare) -> release::Answer {
+    let printed = session.output_of_agent(release::COMMAND, &serde_json::json!(share).to_string()).await?;
     serde_json::from_str(&printed).map_err(|error| Fault::new(session.node(), error))?
 }

@@ -7,7 +7,7 @@ pub mod agent_commands;
 mod agents;
 pub mod aliases;
 mod bootstrap;
-mod connect;
+pub(crate) mod connect;
 mod denied;
 mod elevation;
 mod failure;

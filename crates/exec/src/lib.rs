@@ -10,6 +10,8 @@ pub mod fleet;
 pub mod overlay;
 pub mod scheduler;
 
+pub use crate::fleet::connect::connect_unless_silent;
+
 /// The folder of a Compose project. The library exports `apply`, but not this part of it.
 pub mod project {
     pub use crate::apply::project::folder::*;

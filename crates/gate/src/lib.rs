@@ -23,6 +23,7 @@ mod stack_change;
 pub mod switch;
 #[cfg(test)]
 mod tests;
+mod wish;
 
 pub use collect::{Source, decide};
 pub use comparison::{Comparison, Cure, Difference, Moment, Next};
@@ -37,3 +38,4 @@ pub use safeguards::address::HandOver;
 pub use safeguards::anonymous;
 pub use safeguards::image::ImageQuestion;
 pub use stack_change::StackChange;
+pub use wish::Wish;

@@ -20,6 +20,7 @@ use skep_stack::compose::{Document, ProjectService};
 use skep_stack::listeners::Listener;
 use skep_stack::pins::Pin;
 use skep_stack::plan::{ProjectPlan, ServiceAction, ServicePlan, StackPlan};
+use skep_stack::project::Remembers;
 use skep_stack::workloads::{self, Workload};
 use skep_volumes::Catalog;
 
@@ -29,6 +30,7 @@ pub use self::images::{NewerImages, choose_images, images_to_look_up};
 pub use self::moving::{DataMove, Moved, Route};
 pub use self::on_node::OnNode;
 pub use self::rollout::Rollout;
+use crate::Wish;
 use crate::safeguards::project_files::OF_PROJECTS;
 use crate::safeguards::project_folder::OF_FOLDERS;
 use crate::{Decision, Forecast, GateInput, Subject, Verdict};
@@ -77,6 +79,10 @@ pub enum Work {
     Deploy(Box<Rollout>),
     /// The services with these keys stop and start.
     Restart(Box<Document>, Vec<String>),
+    /// The services with these keys stop. The version notes that.
+    Stop(Box<Document>, Vec<String>),
+    /// The same for a start.
+    Start(Box<Document>, Vec<String>),
     /// Its containers, networks and files go. Its data stay.
     Remove,
 }
@@ -113,10 +119,48 @@ impl ProjectChange {
         while let Some(follower) = next_follower(deployed, &keys) {
             keys.push(follower.key.to_owned());
         }
+        keys.retain(|key| !deployed.memory().stopped.contains(key));
         let mut change =
             Self::new(deployed.name(), node, Work::Restart(deployed.clone().into(), keys.clone()));
         for service in keys.iter().filter_map(|key| deployed.service(key)) {
             change.add(service.key, ServiceAction::Updated, &on_node.of_service(service));
+        }
+        change
+    }
+
+    /// The plan that stops or starts these services. Those that have finished their work are left out.
+    pub fn switch(
+        node: &NodeName,
+        on_node: &OnNode,
+        deployed: &Document,
+        mut keys: Vec<String>,
+        wish: Wish,
+    ) -> Self {
+        let memory = deployed.memory();
+        let runs = |key: &str| {
+            on_node
+                .of_project(deployed.name())
+                .get(key)
+                .is_some_and(|all| all.iter().any(|one| one.is_alive()))
+        };
+        keys.retain(|key| match wish {
+            Wish::Stop => runs(key) || !(memory.stopped.contains(key) || memory.finished.contains(key)),
+            Wish::Start => memory.stopped.contains(key) || !(runs(key) || memory.finished.contains(key)),
+        });
+        let mut next = Box::new(deployed.clone());
+        let work = match wish {
+            Wish::Stop => {
+                next.memory_mut().stopped.extend(keys.clone());
+                Work::Stop(next, keys.clone())
+            }
+            Wish::Start => {
+                next.memory_mut().stopped.retain(|key| !keys.contains(key));
+                Work::Start(next, keys.clone())
+            }
+        };
+        let mut change = Self::new(deployed.name(), node, work);
+        for key in &keys {
+            wish.describe(change.add(key, ServiceAction::Updated, &[]));
         }
         change
     }

@@ -10,9 +10,13 @@ extern crate self as skep_plan;
 #[path = "../../../tests/world/world.rs"]
 mod world;
 
+pub mod away;
 pub mod checks;
 pub mod cluster;
 pub mod edit;
+pub mod former;
+pub mod loss;
+pub mod new_server;
 pub mod plan;
 pub mod project_rules;
 pub mod rules;

@@ -91,6 +91,9 @@ impl ServiceWatcher {
         if !self.is_for(replicas.service.spec()) {
             return taken_back(&replicas, health);
         }
+        if let Some(health) = crate::on_purpose::health(service, swarm) {
+            return if health.is_well() { State::Done(health.reason) } else { State::Underway(health) };
+        }
         let states = replicas.states();
         let is_stable = self.is_stable(&states, now);
         let is_stopped = health.condition == Condition::Stopped;

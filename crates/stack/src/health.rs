@@ -194,6 +194,9 @@ pub fn is_shut_down(swarm: &SwarmSnapshot) -> bool {
 
 impl Replicas<'_> {
     pub(super) fn assess(&self) -> Assessment {
+        if let Some(health) = crate::on_purpose::health(self.service, self.swarm) {
+            return Assessment { health, cause: Cause::Finished };
+        }
         if let Some(job) = Job::of(self.service, self.swarm) {
             return Assessment { health: job.health(), cause: Cause::Scheduled(job.finding().map(Box::new)) };
         }

@@ -100,7 +100,7 @@ impl<'a> Job<'a> {
 }
 
 fn is_off(spec: &Spec) -> bool {
-    spec.tasks_in_all() == Some(0)
+    spec.tasks_in_all() == Some(0) || spec.is_stopped()
 }
 
 fn schedule_of(spec: &Spec) -> Result<Schedule, String> {

@@ -26,6 +26,7 @@ pub mod load;
 pub mod local_files;
 pub mod login;
 pub mod networks;
+pub mod on_purpose;
 pub mod pins;
 pub mod placed;
 pub mod placement;

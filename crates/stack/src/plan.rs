@@ -153,6 +153,9 @@ pub fn plan(
             running.map(|running| running.spec()),
             &observed.members,
         ));
+        if running.is_some_and(|running| running.spec().is_stopped()) {
+            spec = spec.stopped();
+        }
         let key = service.key.clone();
         let image = service.image.clone();
         planned.add(

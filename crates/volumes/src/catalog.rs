@@ -133,6 +133,11 @@ impl Catalog {
         rule_for(&self.rules, name).map_or(!is_folder(name), VolumeRule::is_copied)
     }
 
+    /// Whether its services may start without it.
+    pub(super) fn is_cache(&self, name: &str) -> bool {
+        rule_for(&self.rules, name) == Some(&VolumeRule::Cache)
+    }
+
     /// The nodes that have a copy. For a node that does not answer, its last backup says so.
     pub(super) fn copies(&self, volume: &str) -> Vec<NodeName> {
         let presence = |node: &NodeName| self.entry(node, volume).map(|entry| entry.presence);

@@ -164,6 +164,12 @@ fn help(
             "the new machine gets them from their backups, unless you add `--no-restore`".to_owned()
         }
         _ if catalog.volumes.contains_key(node)
+            && !catalog.projects_with(node, std::slice::from_ref(volume)).is_empty() =>
+        {
+            "to take the data of a project along, stop here, change its `compose_on`, and run `skep up`"
+                .to_owned()
+        }
+        _ if catalog.volumes.contains_key(node)
             && !volume.starts_with(SHARE)
             && !catalog.is_unbound(volume) =>
         {

@@ -7,7 +7,6 @@ use serde::Serialize;
 use skep_agent::backup::folders::{is_folder, rule_for};
 use skep_agent::backup::volume::{Volume, VolumeKind};
 use skep_agent::backup::{Entry, Presence, Snapshot, unreadable};
-use skep_inventory::backup::VolumeRule;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
@@ -88,10 +87,11 @@ pub fn rows(catalog: &Catalog) -> Vec<Row> {
     // Nothing is left of a removed volume whose backups are gone.
     rows.retain(|row| row.state != RowState::Removed || !has_lost_its_backup(catalog, row));
     for standby in Standby::all(catalog) {
-        for row in rows
-            .iter_mut()
-            .filter(|row| row.state == RowState::Current && standby.volumes.contains(&row.volume))
-        {
+        for row in rows.iter_mut().filter(|row| {
+            row.state == RowState::Current
+                && standby.volumes.contains(&row.volume)
+                && catalog.is_copied(&row.volume)
+        }) {
             row.standby = Some(standby.prospect());
         }
     }
@@ -157,9 +157,8 @@ pub fn folders_without_backup(catalog: &Catalog) -> Vec<Finding> {
 pub fn doubled(catalog: &Catalog) -> Vec<Finding> {
     let names: BTreeSet<_> =
         catalog.volumes.values().flatten().filter(|one| one.kind.is_movable()).map(|one| &one.name).collect();
-    let unique = names.into_iter().filter(|name| {
-        is_unique(name, catalog.swarm.specs()) && rule_for(&catalog.rules, name) != Some(&VolumeRule::Cache)
-    });
+    let unique =
+        names.into_iter().filter(|name| is_unique(name, catalog.swarm.specs()) && !catalog.is_cache(name));
     let unique = unique.filter(|name| !is_folder(name) || catalog.is_copied(name));
     unique
         .filter_map(|name| {

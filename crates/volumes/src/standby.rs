@@ -151,7 +151,7 @@ impl<'c> Standby<'c> {
                 .map(|finding| self.with_cure(finding));
         }
         let message = format!(
-            "no node can take {} over: the swarm stops without its manager {}",
+            "no node can take {} over at once: the swarm has to start again without its manager {}",
             list(&self.volumes),
             self.home
         );

@@ -98,7 +98,7 @@ pub fn advice(catalog: &Catalog, lost: &NodeName) -> Option<String> {
 }
 
 fn command(lost: &NodeName) -> String {
-    format!("`skep volume restore --lost {lost}`")
+    format!("`skep node lost {lost}`")
 }
 
 impl Catalog {
@@ -113,7 +113,7 @@ impl Catalog {
         followed.into_iter().filter(is_left).collect()
     }
 
-    fn restoring_on(&self, volume: &str) -> Option<NodeName> {
+    pub(super) fn restoring_on(&self, volume: &str) -> Option<NodeName> {
         let (member, _) = self
             .labelled(volume)
             .into_iter()

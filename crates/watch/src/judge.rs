@@ -13,6 +13,7 @@ use jiff::{SignedDuration, Timestamp};
 use skep_agent::host::Fault;
 use skep_docker::SwarmSnapshot;
 use skep_inventory::model::NodeName;
+use skep_plan::away;
 use skep_plan::checks::{due, shares};
 use skep_plan::cluster::health::{FindingKind, Health};
 use skep_plan::cluster::{
@@ -23,6 +24,7 @@ use skep_plan::rules::kernel;
 use skep_stack::compose::{self, ProjectHealth};
 use skep_stack::health::Condition;
 use skep_stack::ledger::Ledger;
+use skep_stack::on_purpose;
 use skep_stack::troubles::Troubles;
 use skep_stack::workloads;
 
@@ -99,6 +101,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
             .extend(differences.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
         stopped::explain(&mut problems, view, swarm.unwrap_or(&unknown));
     }
+    stopped::leave_out_intended(&mut problems, view, swarm.unwrap_or(&unknown));
     // The first one stays, and that is the one with the exact cause.
     problems.sort_by(|one, other| (one.kind, &one.subject).cmp(&(other.kind, &other.subject)));
     problems.dedup_by(|one, other| one.is_same(other));
@@ -185,7 +188,8 @@ fn floating(view: &ClusterView<'_>, swarm: Option<&SwarmSnapshot>) -> Option<Pro
             ports.all(|own| own.number != u64::from(port)) && !view.inventory.stacks.is_empty()
         })
     };
-    let all = skep_plan::cluster::floating::findings_with(view, &awaits_deployment).into_iter();
+    let rests = |port| swarm.is_some_and(|swarm| on_purpose::has_port(view, swarm, port));
+    let all = away::floating_findings(view, &awaits_deployment, rests).into_iter();
     Some(Problem::new(ProblemKind::FloatingAddress, Subject::Swarm, all.reduce(both)?))
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use skep_base::words::list;
 use skep_inventory::model::NodeName;
+use skep_plan::away;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::revisions::Revisions;
 use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity, restoring, volume_labels};
@@ -65,7 +66,8 @@ impl NextStep {
         }
         let is_off =
             |node: &&NodeName| !view.hosts.contains_key(*node) && !view.obstacles.contains_key(*node);
-        let off = Vec::from_iter(view.chosen().map(|node| &node.name).filter(is_off).cloned());
+        let mut off = Vec::from_iter(view.chosen().map(|node| &node.name).filter(is_off).cloned());
+        off.retain(|node| !away::off(view).contains(node));
         if !off.is_empty() {
             return Some(Self::SwitchOn(off));
         }

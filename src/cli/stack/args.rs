@@ -68,6 +68,14 @@ pub(in crate::cli) enum Stack {
         after_help = "Examples:\n  skep stack restart web_api\n  skep stack restart web   all its services"
     )]
     Restart(Services),
+    /// Stop a stack, a project, or some of its services or jobs; `up` and `serve` leave them stopped
+    #[command(
+        after_help = "Examples:\n  skep stack stop game\n  skep stack stop web worker   only that service"
+    )]
+    Stop(Services),
+    /// Start what `skep stack stop` has stopped
+    #[command(after_help = "Example:\n  skep stack start game")]
+    Start(Services),
     /// Undo the last change of services
     #[command(
         after_help = "Examples:\n  skep stack rollback web api\n  skep stack rollback web        all services that have an earlier version\n  skep stack rollback web db --data"
@@ -110,9 +118,14 @@ impl Stack {
         match self {
             Diff(_) | Config(_) | Check(_) | Import(_) | Ls(_) | Ps { .. } | Logs(_) => Scope::ReadOnly,
             Exec(_) | RecreateVolumes { .. } => Scope::Limited,
-            Deploy(_) | SwitchBack { .. } | Restart(_) | Rollback { .. } | Spread { .. } | Rm { .. } => {
-                Scope::AllNodes
-            }
+            Deploy(_)
+            | SwitchBack { .. }
+            | Restart(_)
+            | Stop(_)
+            | Start(_)
+            | Rollback { .. }
+            | Spread { .. }
+            | Rm { .. } => Scope::AllNodes,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `skep swarm backup`, `restore` and `recover`.
 
-mod file;
+pub(super) mod file;
 mod held_state;
 mod later;
 mod node_key;
@@ -28,6 +28,7 @@ use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::{SwarmAction, rescue};
 use skep_stack::workloads;
 use skep_view::report::Cue;
+use skep_volumes::Catalog;
 
 use crate::run::commands::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, decrypt, keys, open};
 use crate::run::commands::swarm_keys;
@@ -58,11 +59,15 @@ pub(crate) async fn save(
     recipients: &[String],
 ) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
+    let mut words =
+        Vec::from_iter(output.iter().map(|path| format!("-o {}", typed_word(&path.to_string_lossy()))));
+    words.extend(recipients.iter().map(|key| format!("-r {}", typed_word(key))));
     let path = output.unwrap_or_else(|| notes::default_name(&inventory.name));
     let lookalike = output::check(&path)?;
     let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
     let common = &common.with_one_plan();
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmBackup, &[]).await?;
+    flow.run.words = words;
     let plan = |view: &ClusterView<'_>| {
         let mut plan = rescue::backup(view);
         if let Some(dialogue) = common.open_dialogue()
@@ -299,8 +304,30 @@ async fn stored(common: &Common, inventory: &Inventory) -> Result<Vec<u8>, Failu
     swarm_file::newest(common, inventory, MOST).await
 }
 
+/// Opens the backup at `path`, or else the newest one beside the backups of volumes or on this computer. None if there is none.
+pub(super) async fn open_newest(
+    connections: Connections<'_>,
+    catalog: &Catalog,
+    path: Option<&Path>,
+    identity: Option<&PathBuf>,
+) -> Result<Option<Backup>, Failure> {
+    let run = connections.run;
+    let local = notes::newest(run.inventory).map(|(_, path)| path).filter(|path| path.exists());
+    let backup = if path.is_none()
+        && let Some(content) = swarm_file::fetch(connections, catalog, MOST).await?
+    {
+        run.reporter.pause(|| decrypt(&content, STORED, identity))
+    } else if let Some(path) = path.or(local.as_deref()) {
+        run.reporter.pause(|| open(path, identity))
+    } else {
+        return Ok(None);
+    };
+    let backup = backup.ok_or_else(|| Failure::failed("the backup of the swarm was not opened"))??;
+    check_name(run.inventory, &backup.manifest).map(|()| Some(backup))
+}
+
 /// Plans a restore and asks. Then sends the state to the node, and starts the swarm there.
-async fn start(
+pub(super) async fn start(
     flow: &mut Workflow<'_>,
     backup: &Backup,
     manifest: &Manifest,

@@ -1,9 +1,10 @@
-//! `skep node drain`, `activate` and `reboot`, `skep swarm leave`, and a check of `skep node replace`.
+//! `skep node drain`, `away`, `activate` and `reboot`, `skep swarm leave`, and a check of `skep node replace`.
 
 use std::time::Duration;
 
 use skep_event::Command;
 use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::away;
 use skep_plan::plan::node_reboot;
 use skep_plan::plan::swarm::removal::{LabelsAfter, availability, with_labels};
 
@@ -51,13 +52,19 @@ pub(crate) async fn reboot(common: &Common, nodes: &[NodeName]) -> Result<u8, Fa
         .await
 }
 
-/// Moves the tasks of nodes to others, or lets nodes run tasks again.
-pub(crate) async fn set_availability(
-    common: &Common,
-    nodes: &[NodeName],
-    wanted: &'static str,
-) -> Result<u8, Failure> {
-    let inventory = load(common)?;
-    let command = if wanted == "drain" { Command::NodeDrain } else { Command::NodeActivate };
-    one_plan(common, &inventory, command, nodes, |view| availability(view, nodes, wanted)).await
+/// Moves the tasks of nodes to others.
+pub(crate) async fn drain(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
+    one_plan(common, &load(common)?, Command::NodeDrain, nodes, |view| availability(view, nodes, "drain"))
+        .await
+}
+
+/// The same for nodes that are, or will be, off on purpose.
+pub(crate) async fn send_away(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
+    let command = Command::Other("node away".to_owned());
+    one_plan(common, &load(common)?, command, nodes, |view| away::leave(view, nodes)).await
+}
+
+/// Lets nodes run tasks again.
+pub(crate) async fn activate(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
+    one_plan(common, &load(common)?, Command::NodeActivate, nodes, |view| away::activate(view, nodes)).await
 }

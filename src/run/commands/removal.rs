@@ -1,5 +1,7 @@
 //! `skep node rm`: nodes leave the swarm and the inventory. With `--purge`, everything of skep leaves their hosts.
 
+mod by_address;
+
 use std::collections::BTreeSet;
 
 use skep_engine::Engine;
@@ -8,6 +10,7 @@ use skep_inventory::edit::remove_node;
 use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::{ClusterView, Finding, join};
 use skep_plan::edit::{Touched, carried_along};
+use skep_plan::former::Machine;
 use skep_plan::plan::swarm::removal::{self, LabelsAfter};
 use skep_plan::plan::{Plan, backup, desire, firewall, floating, make, purge};
 
@@ -18,7 +21,7 @@ use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes, load, other_version};
 use crate::run::inventory_change::{InventoryChange, push_advice};
-use crate::run::nodes::history;
+use crate::run::nodes::{former, history};
 use crate::run::options::Common;
 use crate::run::stages::serve_setup;
 use crate::run::workflow::{DO_THIS, Workflow};
@@ -35,6 +38,11 @@ pub(crate) enum Remains {
 /// Lets nodes leave the swarm, then removes them from the inventory.
 pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains) -> Result<u8, Failure> {
     let inventory = load(common)?;
+    if let ([word], Remains::Foreign) = (nodes, remains)
+        && inventory.node(word).is_none()
+    {
+        return Box::pin(by_address::purge(common, &inventory, word)).await;
+    }
     known_nodes(&inventory, nodes, |unknown| format!("the inventory has no node `{unknown}`"))?;
     let removal = Removal { nodes, remains };
     if inventory.nodes.iter().all(|node| nodes.contains(&node.name)) {
@@ -52,6 +60,10 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
         return Ok(flow.end().await);
     }
     flow.run.remember(&flow.fleet, &after, edit.file_state().as_ref()).await;
+    let off = flow.run.nodes(|node| nodes.contains(node) && !flow.fleet.hosts.contains_key(node));
+    let machines =
+        Vec::from_iter(off.iter().map(|node| Machine::of(&flow.view(), node, jiff::Timestamp::now())));
+    former::remember(flow.connections(), &machines).await;
     let written = edit.write();
     if written.is_ok() {
         Box::pin(let_others_follow(&mut flow, &limited, &after)).await;

@@ -9,8 +9,9 @@ use skep_engine::Engine;
 use skep_event::Command;
 use skep_exec::apply;
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::join;
 use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::cluster::{Finding, join};
+use skep_plan::former::may_be_given_up;
 use skep_plan::plan::swarm::secrets;
 use skep_ssh::Question;
 
@@ -117,7 +118,16 @@ pub(crate) async fn unlock_with(
     connections: Connections<'_>,
     key: &SecretString,
 ) -> Result<Vec<NodeName>, Failure> {
-    let locked = locked(connections);
+    let view = connections.view();
+    let (doubtful, locked): (Vec<_>, Vec<_>) =
+        locked(connections).into_iter().partition(|node| may_be_given_up(&view, node));
+    if !doubtful.is_empty() {
+        let message = format!(
+            "the other managers seem to have gone on without {}, so skep gives them no key",
+            join(&doubtful)
+        );
+        connections.run.warn(&Finding::warning(message).remedy("`skep status` then names the next step"));
+    }
     // A manager answers only when the swarm has a leader, which may need the others.
     let sessions = &connections.fleet.sessions;
     let unlock = |node| apply::ask_engine(sessions, node, async |engine| engine.unlock(key).await);

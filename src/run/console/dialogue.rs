@@ -8,6 +8,7 @@ use skep_agent::host::locked;
 use skep_event::Event;
 use skep_event::agreement::Agreement;
 use skep_event::part::Part;
+use skep_stack::plan::ServiceAction;
 use skep_view::report::{self, Cue};
 
 use crate::run::console::shared_reporter::SharedReporter;
@@ -28,6 +29,8 @@ struct State {
     current: Option<Part>,
     /// The parts after it, which the first question is about too.
     later: Vec<Part>,
+    /// Whether the first answer is also about steps that cannot be planned yet. Services are down until those are done.
+    is_outline: bool,
 }
 
 /// The answer to the first question.
@@ -86,11 +89,26 @@ impl Dialogue {
         locked(&self.state).agreement.add_restore();
     }
 
+    /// Adds the parts that bring shares to their new servers. These say that all their users start again.
+    pub(crate) fn foresee_shares(&self, parts: Vec<Part>) {
+        let mut state = locked(&self.state);
+        state.later.splice(..0, parts);
+        state.is_outline = true;
+    }
+
+    /// Sets the parts of `skep node lost`, which say what will be true.
+    pub(crate) fn foresee_outline(&self, later: Vec<Part>) {
+        self.foresee(later);
+        locked(&self.state).is_outline = true;
+    }
+
     /// Whether the current part may be done. Shows it and calls `ask`, unless an earlier answer holds for it.
     pub(crate) fn allows(&self, ask: impl FnOnce() -> bool) -> bool {
         let mut state = locked(&self.state);
         let current = state.current.take();
-        let is_covered = current.as_ref().is_some_and(|part| state.agreement.covers(part));
+        let is_covered = current
+            .as_ref()
+            .is_some_and(|part| state.agreement.covers(part) || (state.is_outline && !removes_service(part)));
         match state.answer {
             Answer::No => return false,
             Answer::Yes if is_covered => return true,
@@ -110,6 +128,10 @@ impl Dialogue {
         }
         agrees
     }
+}
+
+fn removes_service(part: &Part) -> bool {
+    matches!(part, Part::Stack(plan) if plan.services.iter().any(|service| service.fate == ServiceAction::Removed))
 }
 
 impl fmt::Debug for Dialogue {

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use skep_event::Command;
 use skep_event::part::Part;
-use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::model::{Inventory, NodeName, Stack};
+use skep_inventory::sharing;
 use skep_plan::cluster::Choices;
 use skep_plan::plan::{Phase, Step};
 
@@ -12,6 +13,7 @@ use super::outcome::Outcomes;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::{self, Stacks};
+use crate::run::stages::lost_nodes::Loss;
 
 #[derive(Default)]
 pub(in crate::run) struct Agenda {
@@ -29,14 +31,20 @@ pub(in crate::run) struct Agenda {
     pub(in crate::run) last_hooks: Vec<Phase<Vec<Step>>>,
     /// Whether a new member has not got the image of a global service.
     pub(in crate::run) lacks_images: bool,
+    pub(in crate::run) loss: Loss,
+    /// The shares whose new servers have got their files.
+    pub(in crate::run) arrived_shares: BTreeSet<String>,
+    /// The backups of data that have come to another node. No service waits for them.
+    pub(in crate::run) first_backups: Vec<Step>,
     pub(in crate::run) outcomes: Outcomes,
 }
 
 impl Agenda {
     pub(super) fn read(common: &Common, inventory: &Inventory, command: &Command) -> Result<Self, Failure> {
-        if *command == Command::NodeReplace {
+        if *command == Command::NodeReplace || *command == Loss::command() {
             // A wrong file must not keep the node and its other services away.
-            let (stacks, failures) = Stacks::projects_on(common, inventory, &common.limit);
+            let (stacks, failures) =
+                Stacks::readable(common, inventory, |stack| is_concerned(stack, inventory, &common.limit));
             failures.iter().for_each(|failure| failure.print(&common.printer()));
             return Ok(Self { stacks, lacks_stacks: !failures.is_empty(), ..Self::default() });
         }
@@ -54,4 +62,12 @@ impl Agenda {
     pub(in crate::run) fn exclude_followers(&self, choices: &mut Choices) {
         choices.limit = choices.limit.as_ref().map(|limit| limit - &self.followers);
     }
+}
+
+/// Whether a stack may depend on the nodes of a limit. Any stack may use their shares.
+fn is_concerned(stack: &Stack, inventory: &Inventory, limit: &[NodeName]) -> bool {
+    let needs = |node: &NodeName| {
+        stack.compose_on.as_ref() == Some(node) || sharing::served(inventory, node).next().is_some()
+    };
+    limit.is_empty() || limit.iter().any(needs)
 }

@@ -25,7 +25,12 @@ pub(super) fn explain(flow: &Workflow<'_>, stacks: &Stacks) {
         }
         _ => format!(
             "fix the errors above; then `{}`",
-            run.on_this_inventory(&format!("up{}", run.repeated_arguments()))
+            run.on_this_inventory(&format!(
+                "{}{}{}",
+                run.again(),
+                run.repeated_arguments(),
+                run.repeated_limit()
+            ))
         ),
     };
     if run.edit.is_none() {

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use skep_agent::resource::file::sha256;
 use skep_event::Event;
 use skep_exec::apply::{self, Record, state_dir};
-use skep_inventory::model::Inventory;
+use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::revisions::{FileState, Revisions};
 use skep_plan::cluster::{LocalHistory, REVISIONS_LABEL};
@@ -63,6 +63,23 @@ pub(crate) fn file_state(path: &Path) -> Option<FileState> {
         sum: sum(&text),
         saved: saved.try_into().ok()?,
     })
+}
+
+/// Whether an inventory file has had this node in a run from this computer.
+pub(crate) fn has_had(path: &Path, node: &NodeName) -> bool {
+    let mut history = LocalHistory { file: file_state(path), ..LocalHistory::default() };
+    read_journals(&mut history);
+    history.nodes.contains(node)
+}
+
+/// Whether a run from this computer has had a plan for this stack.
+pub(crate) fn knows_stack(name: &str) -> bool {
+    let state = state_dir();
+    let records =
+        apply::list(&state).unwrap_or_default().into_iter().filter_map(|id| Record::read(&state, &id).ok());
+    records
+        .flat_map(|record| record.events)
+        .any(|event| matches!(event, Event::StackPlanned { plan } if plan.stack == name))
 }
 
 /// What identifies the text of an inventory, however an editor has saved it.

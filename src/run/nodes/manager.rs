@@ -48,6 +48,9 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Swar
 
 /// The manager that answers for the swarm, of those that a run has reached.
 pub(crate) fn of(run: &Run<'_>, fleet: &Fleet) -> Option<Manager> {
+    if run.ignores_tasks {
+        return None;
+    }
     fleet.sessions.get(&run.view(fleet).manager()?).map(Manager::new)
 }
 

@@ -1,6 +1,6 @@
 //! Reads the state of the hosts. If the run may change them, it takes their run locks first.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -11,6 +11,7 @@ use skep_agent::wire::{Claim, LockOwner};
 use skep_event::{Command, Event};
 use skep_exec::fleet::{self, HostSession, Locked, SessionError};
 use skep_inventory::model::{Inventory, Node, NodeName};
+use skep_plan::away;
 use skep_plan::cluster::Host;
 use skep_plan::cluster::open_hosts::needs_keys;
 use skep_plan::plan::desire;
@@ -21,6 +22,9 @@ use crate::run::failure::Failure;
 use crate::run::nodes::outdated::outdated_hosts;
 use crate::run::nodes::{booting, concurrent_runs};
 use crate::run::{Fleet, Run, Unobserved};
+
+/// How long skep waits for a machine that should be off.
+pub(crate) const GLANCE: Duration = Duration::from_millis(150);
 
 /// What was seen of the hosts so far.
 #[derive(Default)]
@@ -35,13 +39,18 @@ impl<'a> Run<'a> {
     pub(crate) async fn look(&self, lock: bool) -> Result<Fleet, Failure> {
         let mut look = Readings::default();
         self.look_until_free(lock, &mut look).await?;
-        look.fleet.missed_members = self.missed_members(&look.fleet, &look.missed);
+        let off_on_purpose = away::off(&self.view(&look.fleet));
+        let is_silent = |name: &NodeName| look.missed.get(name).is_some_and(|why| why.obstacle().is_none());
+        let away = self.away.get_or_init(|| off_on_purpose.into_iter().filter(is_silent).collect());
+        look.fleet.missed_members = &self.missed_members(&look.fleet, &look.missed) - away;
         self.await_booting(lock, &mut look).await?;
         let Readings { mut fleet, looked_at, missed } = look;
         for (name, why) in missed {
             fleet.busy |= matches!(why, Unobserved::Busy(_));
             let (obstacle, fault) = (why.obstacle(), why.fault(&name));
-            (self.sink)(Event::Unreachable { node: name.clone(), fault: fault.clone(), obstacle });
+            if !away.contains(&name) {
+                (self.sink)(Event::Unreachable { node: name.clone(), fault: fault.clone(), obstacle });
+            }
             fleet.unreachable.insert(name, fault);
         }
         let outdated = outdated_hosts(&fleet.hosts, &looked_at, Instant::now());
@@ -53,7 +62,7 @@ impl<'a> Run<'a> {
     /// Looks at all nodes. If another run started at the same time and stops for this one, waits until it has.
     async fn look_until_free(&self, lock: bool, look: &mut Readings) -> Result<(), Failure> {
         let options = self.fleet_options();
-        let mut nodes = self.nodes(|name| self.lost.as_ref() != Some(name));
+        let mut nodes = self.nodes(|name| !self.lost.contains(name));
         let all = nodes.len();
         let mut wait = Wait::new("another run to stop", concurrent_runs::GIVING_WAY)
             .every(Duration::from_millis(500))
@@ -100,15 +109,21 @@ impl<'a> Run<'a> {
         lock: bool,
         look: &mut Readings,
     ) -> Result<Vec<(NodeName, LockOwner)>, Failure> {
-        let down = Mutex::new(BTreeSet::new());
+        let down = Mutex::new(BTreeMap::new());
         let down = || down.lock().unwrap_or_else(PoisonError::into_inner);
         let survey = |node, session| async move {
             let (name, seen, at) = self.see(node, session, lock).await;
-            down().extend(seen.iter().flat_map(|(_, host)| host.members_that_are_down()));
+            if let Ok((_, host)) = &seen {
+                for node in host.members_that_are_down() {
+                    let is_away = away::known_to(host).any(|own| own == node);
+                    down().insert(node, if is_away { GLANCE } else { fleet::SILENCE });
+                }
+            }
             (name, seen, at)
         };
-        let is_down = |name: &NodeName| down().contains(name);
-        let surveys = fleet::connect_members(nodes, options, Arc::clone(&self.sink), is_down, survey).await;
+        let limit = |name: &NodeName| down().get(name).copied();
+        let surveys =
+            skep_exec::connect_unless_silent(nodes, options, Arc::clone(&self.sink), limit, survey).await;
         let mut busy = Vec::new();
         for (name, seen, at) in surveys.map_err(Failure::usage)? {
             if let Err(why) = &seen {

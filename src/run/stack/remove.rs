@@ -1,14 +1,17 @@
 //! `skep stack rm`.
 
 use futures_util::future::try_join_all;
+use skep_docker::SwarmSnapshot;
 use skep_event::Command;
 use skep_gate::{Allowed, Decision, Origin, StackChange};
+use skep_inventory::{Inventory, did_you_mean};
 
 use super::START_LIMIT;
 use super::compose::commands;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
+use crate::run::nodes::history;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, gate};
@@ -28,6 +31,7 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
         // A stack without services still has networks or configs to lose.
         if change.planned.shown.is_empty() {
             if !is_project {
+                refuse_mistyped(stack, &inventory, &swarm)?;
                 common.printer().note(&format!("the swarm has no stack `{stack}`"));
             }
             continue;
@@ -55,6 +59,18 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
     let remove = async |change| execute::executor(&connections, &manager, change, START_LIMIT).remove().await;
     let others_run = try_join_all(changes.iter().map(remove)).await?;
     Ok(flow.end_on_swarm(exit::of(!others_run.contains(&false)), None).await)
+}
+
+/// Any other unknown name is that of a stack which is removed already.
+fn refuse_mistyped(name: &str, inventory: &Inventory, swarm: &SwarmSnapshot) -> Result<(), Failure> {
+    let running = swarm.specs().filter_map(|spec| spec.labels().stack());
+    let known = Vec::from_iter(running.chain(inventory.stacks.iter().map(|stack| &*stack.name)));
+    match did_you_mean(name, &known) {
+        Some(help) if !known.contains(&name) && !history::knows_stack(name) => {
+            Err(Failure::failed(format!("the swarm has no stack `{name}`")).help(help))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn all_allowed<P>(decisions: Vec<Decision<P>>) -> Option<Vec<Allowed<P>>> {

@@ -1,5 +1,6 @@
 //! `skep stack rollback` and `skep stack restart`: change services without their files.
 
+use skep_docker::{Service, Spec};
 use skep_event::Command;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_gate::{Origin, StackChange};
@@ -11,7 +12,7 @@ use crate::run::options::Common;
 use crate::run::stack::compose::select::Selection;
 use crate::run::stack::compose::{commands, rollback};
 use crate::run::stack::options::Services;
-use crate::run::stack::select;
+use crate::run::stack::{select, stop};
 use crate::run::volume::standby;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, gate};
@@ -29,12 +30,12 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
         return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
     }
     let services = select::services(&swarm, &arguments.stack, &arguments.services)?.into_iter();
-    let change = StackChange::replace(services.filter_map(|it| Some((it, it.previous()?.clone()))), &swarm);
+    let change = StackChange::replace(services.filter_map(|it| Some((it, earlier_version(it)?))), &swarm);
     if change.planned.work.is_empty() {
         let failure =
             Failure::failed(format!("no chosen service of `{}` has a previous version", arguments.stack));
         return Err(
-            failure.help("swarms keep one previous version per service, and a job with a schedule only until its next run; deploy the old files instead")
+            failure.help("swarms keep one previous version per service until it is stopped, and a job with a schedule only until its next run; deploy the old files instead")
         );
     }
     let connections = flow.connections();
@@ -52,6 +53,11 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
 }
 
+/// A stop or a start is not a version to go back from.
+fn earlier_version(service: &Service) -> Option<Spec> {
+    service.previous().filter(|previous| previous.is_stopped() == service.spec().is_stopped()).cloned()
+}
+
 pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRestart).await?;
@@ -60,6 +66,13 @@ pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8,
         return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
     }
     let services = select::services(&swarm, &arguments.stack, &arguments.services)?;
+    let (stopped, services): (Vec<_>, Vec<_>) =
+        services.into_iter().partition(|service| service.spec().is_stopped());
+    if services.is_empty() {
+        return Err(stop::is_stopped(&Vec::from_iter(
+            stopped.iter().map(|service| service.name().to_owned()),
+        )));
+    }
     let change = StackChange::restart(&services, &swarm);
     let connections = flow.connections();
     let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;

@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use skep_base::words::list;
+use skep_base::words::{list, typed_word};
 use skep_exec::apply::ledger;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::Inventory;
@@ -15,7 +15,7 @@ use skep_plan::plan::{Plan, serve};
 use skep_stack::convert::{Content, Stack};
 use skep_stack::load::Project;
 use skep_stack::source::clean;
-use skep_watch::next_step::Checkout;
+use skep_watch::next_step::{Checkout, NextStep};
 
 use crate::run::Run;
 use crate::run::failure::Failure;
@@ -89,6 +89,22 @@ pub(crate) fn checkout(run: &Run<'_>, deployed: Option<&str>) -> Checkout {
     let is_newer =
         deployed.is_some_and(|id| prints(&["rev-list", "-1", "HEAD", "--not", "--end-of-options", id]));
     if is_newer { Checkout::NotPolled } else { Checkout::Pushed }
+}
+
+/// The command that commits the user's changes. `git commit -a` alone leaves out a new compose file.
+pub(crate) fn commit_command(run: &Run<'_>) -> String {
+    let files = run.inventory.stacks.iter().flat_map(|stack| &stack.files);
+    let is_new = |file: &&PathBuf| {
+        let path = std::path::absolute(file).unwrap_or_default();
+        git(run.inventory, &["ls-files", "--others", "--exclude-standard", "--", &path.to_string_lossy()])
+            .is_some_and(|listed| !listed.is_empty())
+    };
+    let new = String::from_iter(files.filter(is_new).map(|file| typed_word(&file.to_string_lossy()) + " "));
+    if new.is_empty() {
+        NextStep::Commit.to_string()
+    } else {
+        format!("git add {new}&& {}", NextStep::Commit)
+    }
 }
 
 /// Whether the checkout has a commit, or its branch has had it. `git pull` does not undo an amend or a rebase.

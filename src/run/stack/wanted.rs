@@ -9,15 +9,17 @@ use skep_event::part::{Intention, Part};
 use skep_exec::apply::ledger;
 use skep_exec::apply::stack::{Manager, Resolve};
 use skep_inventory::Inventory;
-use skep_inventory::model::NodeName;
+use skep_inventory::model;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{Choices, Host};
 use skep_stack::convert::Stack;
 use skep_stack::jobs;
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
+use skep_stack::on_purpose;
 use skep_stack::plan::{Options, StackPlan};
 use skep_stack::slow_stop::risky_grace;
+use skep_volumes::estate::{Needs, ProjectNeeds};
 
 use crate::run::driver::Planned;
 use crate::run::failure::Failure;
@@ -48,17 +50,15 @@ pub(crate) fn read(common: &Common, inventory: &Inventory) -> Result<Stacks, Fai
 }
 
 impl Stacks {
-    /// The Compose projects of these nodes, and what is wrong with those that cannot be read.
-    pub(in crate::run) fn projects_on(
+    /// The stacks that are `wanted`, and what is wrong with those that cannot be read.
+    pub(in crate::run) fn readable(
         common: &Common,
         inventory: &Inventory,
-        nodes: &[NodeName],
+        wanted: impl Fn(&model::Stack) -> bool,
     ) -> (Self, Vec<Failure>) {
         let mut stacks = Vec::new();
         let mut failures = Vec::new();
-        for stack in
-            inventory.stacks.iter().filter(|it| it.compose_on.as_ref().is_some_and(|on| nodes.contains(on)))
-        {
+        for stack in inventory.stacks.iter().filter(|stack| wanted(stack)) {
             match project::read(common, Some(inventory), Some(&stack.name), &Sources::default()) {
                 Ok(read) => stacks.push(read),
                 Err(failure) => failures.push(failure),
@@ -134,6 +134,10 @@ impl Stacks {
         index: usize,
         later: &impl AsyncFn() -> Vec<Part>,
     ) -> Result<bool, Failure> {
+        if let Some(note) = note_if_away(flow.connections(), &self.0[index]) {
+            flow.run.note(&note);
+            return Ok(true);
+        }
         let prepared = prepare(flow.connections(), manager, &self.0[index]).await?;
         let shown = &prepared.shown;
         let takes_time = !shown.is_empty() || !shown.unsettled.is_empty();
@@ -155,6 +159,26 @@ impl Stacks {
             }
         }
         carry_out(flow, manager, &prepared, DeployMode { sends_logins: true, limit: START_LIMIT }).await
+    }
+
+    /// What they need of the data of a lost node.
+    pub(in crate::run) fn needs(&self, inventory: &Inventory) -> Needs {
+        let mut needs = Needs::default();
+        for (project, stack) in &self.0 {
+            match inventory.compose_on(&project.name) {
+                Some(node) => needs.projects.push(ProjectNeeds::of(project, node, inventory)),
+                None => needs.services.extend(stack.services.iter().map(|service| service.spec().clone())),
+            }
+        }
+        needs
+    }
+
+    /// Lets this run deploy these services without tasks, as after `skep stack stop`.
+    pub(in crate::run) fn stop(&mut self, names: &BTreeSet<String>) {
+        let services = self.0.iter_mut().flat_map(|(_, stack)| &mut stack.services);
+        for service in services.filter(|service| names.contains(&service.name)) {
+            service.spec = service.spec().stopped().json().clone();
+        }
     }
 
     /// Fails if `skep serve` would refuse each commit with these stacks.
@@ -213,6 +237,9 @@ async fn plan_one(
         let plan = Box::pin(without_swarm(connections, read)).await;
         return Planned::Foreseen(plan.map_or_else(|| intended(connections, read), Part::from));
     };
+    if let Some(note) = note_if_away(connections, read) {
+        return Planned::Note(note);
+    }
     // A machine that replaces another one has no data yet, which its plan would report as an error.
     if lacks_engine(connections, read) || connections.run.command == Command::NodeReplace {
         return Planned::Foreseen(intended(connections, read));
@@ -232,8 +259,17 @@ async fn prepare<'a>(
     let observed = manager.snapshot().await?;
     // As with `docker compose up`, a project keeps its images.
     let is_project = connections.run.inventory.compose_on(&read.0.name).is_some();
-    let resolve = if is_project { Resolve::Changed } else { Resolve::Always };
+    // A rescue is not the moment for updates.
+    let is_rescue = connections.run.replaces_lost_nodes() || connections.run.command == Command::NodeReplace;
+    let resolve = if is_project || is_rescue { Resolve::Changed } else { Resolve::Always };
     Prepared::make(connections, manager, &observed, read, resolve, &options, None).await
+}
+
+/// The note for a project whose node is off on purpose.
+fn note_if_away(connections: Connections<'_>, (project, _): &(Project, Stack)) -> Option<String> {
+    let node =
+        connections.run.inventory.compose_on(&project.name).filter(|node| connections.run.is_away(node))?;
+    Some(format!("{} {}", project.name, on_purpose::waits_for(&node.0)))
 }
 
 /// Whether this is a project whose node is off, or gets its engine in this plan.

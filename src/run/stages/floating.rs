@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_agent::server::ask;
-use skep_docker::Port;
+use skep_docker::{Port, SwarmSnapshot};
 use skep_exec::fleet::HostSession;
 use skep_inventory::floating::{Floating, Probe};
+use skep_plan::away;
 use skep_plan::cluster::{Finding, floating};
 use skep_plan::plan::floating::{arguments, link, place};
 use skep_plan::plan::{PhaseName, Plan, serve};
+use skep_stack::on_purpose;
 use skep_wait::Wait;
 
 use crate::run::driver::Outcome;
@@ -125,10 +127,23 @@ pub(super) async fn apply(flow: &mut Workflow<'_>) -> Outcome {
 
 /// Waits until each address has one holder. Returns whether it has. If that is so already, no host is read again.
 pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
-    let findings = |flow: &Workflow<'_>| floating::findings(&flow.view());
     if flow.run.inventory.floating().is_empty() || !flow.run.common.limit.is_empty() {
         return true;
     }
+    let mut swarm = SwarmSnapshot::default();
+    if !floating::findings(&flow.view()).is_empty()
+        && let Some(manager) = manager::of(&flow.run, &flow.fleet)
+    {
+        swarm = flow
+            .run
+            .unread
+            .note("which services are stopped", manager.task_snapshot().await)
+            .unwrap_or_default();
+    }
+    let findings = |flow: &Workflow<'_>| {
+        let view = &flow.view();
+        away::floating_findings(view, &|_| false, |port| on_purpose::has_port(view, &swarm, port))
+    };
     settle::look_until(flow, Wait::new("each floating address to have its node", ELECTION), |flow| {
         findings(flow).is_empty()
     })

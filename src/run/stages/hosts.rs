@@ -9,6 +9,7 @@ use skep_plan::edit::Touched;
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::{self, Plan};
 
+use super::shares::Arrivals;
 use super::{Stage, floating, last_hooks, placed, serve_setup, taken_out};
 use crate::run::checks::joined;
 use crate::run::commands::backup;
@@ -24,7 +25,10 @@ pub(super) async fn plan(connections: Connections<'_>, agenda: &Agenda) -> Vec<P
     plan.warn(taken_out::warnings(connections).await);
     plan.warn(due::findings(&connections.view()));
     floating::check(connections, &agenda.stacks, &mut plan).await;
-    vec![Planned::judged(connections, plan).await]
+    let arrivals = Box::pin(Arrivals::read(connections, agenda, &mut plan)).await;
+    let mut planned = vec![Planned::judged(connections, plan).await];
+    planned.extend(arrivals.parts().into_iter().map(Planned::Foreseen));
+    planned
 }
 
 pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outcome {
@@ -50,13 +54,18 @@ fn add_followers(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Vec<Finding> {
 }
 
 /// Plans the later stages for the question, with the limit that they will have.
-async fn foresee(flow: &mut Workflow<'_>, agenda: &mut Agenda, plan: &Plan) {
+async fn foresee(flow: &mut Workflow<'_>, agenda: &mut Agenda, plan: &Plan, arrivals: &Arrivals) {
     // In other runs, the deployment restarts the services whose files change.
     if !agenda.followers.is_empty() {
         agenda.restarts = Box::pin(placed::foreseen_restarts(flow, plan)).await;
     }
     agenda.exclude_followers(&mut flow.run.choices);
     outlook::foresee(flow.connections(), agenda, Stage::Hosts).await;
+    if let Some(dialogue) = flow.run.common.open_dialogue()
+        && !arrivals.parts().is_empty()
+    {
+        dialogue.foresee_shares(arrivals.parts());
+    }
     agenda.include_followers(&mut flow.run.choices);
 }
 
@@ -69,21 +78,28 @@ async fn converge(flow: &mut Workflow<'_>, agenda: &mut Agenda, warnings: Vec<Fi
     plan.warn(taken_out::warnings(flow.connections()).await);
     plan.warn(warnings);
     loop {
-        let done = match Box::pin(carry_out(flow, agenda, plan)).await {
+        let arrivals = Box::pin(Arrivals::read(flow.connections(), agenda, &mut plan)).await;
+        let done = match Box::pin(carry_out(flow, agenda, plan, &arrivals)).await {
             Ok(done) => done,
             Err(outcome) => return outcome,
         };
-        let Some(next) = next_plan(flow, &done).await else { return Outcome::Done };
+        let Some(next) = next_plan(flow, &done, &arrivals).await else { return Outcome::Done };
         plan = next;
     }
 }
 
-/// Returns the plan as it was executed. Fails if none of its steps has begun.
-async fn carry_out(flow: &mut Workflow<'_>, agenda: &mut Agenda, mut plan: Plan) -> Result<Plan, Outcome> {
+/// Returns the plan as it was executed. It is empty if shares have arrived instead, which outdates the plan. Fails if none of its
+/// steps has begun.
+async fn carry_out(
+    flow: &mut Workflow<'_>,
+    agenda: &mut Agenda,
+    mut plan: Plan,
+    arrivals: &Arrivals,
+) -> Result<Plan, Outcome> {
     Box::pin(floating::check(flow.connections(), &agenda.stacks, &mut plan)).await;
     let decision = gate::for_hosts(flow.connections(), plan).await;
     if !decision.plan().is_empty() && decision.plan().refusals.is_empty() {
-        foresee(flow, agenda, decision.plan()).await;
+        foresee(flow, agenda, decision.plan(), arrivals).await;
     }
     let mut plan = flow.agree(DO_THIS, decision).ok_or(Outcome::Open)?;
     if keeps_inventory(flow.connections(), &plan) {
@@ -91,6 +107,12 @@ async fn carry_out(flow: &mut Workflow<'_>, agenda: &mut Agenda, mut plan: Plan)
     }
     if !inventory_change::write_edit(&mut flow.run) {
         return Err(Outcome::FAILED);
+    }
+    if arrivals.are_due() {
+        let brought = Box::pin(arrivals.bring(flow, agenda))
+            .await
+            .inspect_err(|failure| flow.run.print_failure(failure));
+        return brought.map(|()| Plan::default()).map_err(|_| Outcome::FAILED);
     }
     last_hooks::put_off(&mut plan, flow.run.inventory, agenda);
     if let Err(failure) = Box::pin(backup::execute_unlocked(flow, &plan)).await {
@@ -105,8 +127,12 @@ async fn carry_out(flow: &mut Workflow<'_>, agenda: &mut Agenda, mut plan: Plan)
 }
 
 /// The steps that could not be planned before. For example, skep cannot see what a stopped engine has until it runs.
-async fn next_plan(flow: &mut Workflow<'_>, done: &Plan) -> Option<Plan> {
-    let leads_on = leads_on(flow, done);
+async fn next_plan(flow: &mut Workflow<'_>, done: &Plan, arrivals: &Arrivals) -> Option<Plan> {
+    if arrivals.are_due() {
+        flow.look_again().await;
+        return Some(settle::plan_at_rest(flow).await);
+    }
+    let leads_on = leads_on(flow, done) || arrivals.wait();
     let may_have_more = leads_on || !done.problems.is_empty();
     if !flow.is_well() || done.is_empty() || !may_have_more {
         return None;

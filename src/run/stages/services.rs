@@ -10,7 +10,7 @@ use crate::run::execute;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::volume::pins::{self, OtherStacks};
-use crate::run::volume::standby;
+use crate::run::volume::{self, standby};
 use crate::run::workflow::Workflow;
 
 pub(super) async fn follow_data(flow: &mut Workflow<'_>) -> Outcome {
@@ -24,6 +24,10 @@ pub(super) async fn follow_data(flow: &mut Workflow<'_>) -> Outcome {
         }
     }
     Outcome::of(pins::follow_restored(flow).await)
+}
+
+pub(super) async fn back_up_arrivals(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outcome {
+    Outcome::of(volume::make_first_backups(flow, std::mem::take(&mut agenda.first_backups)).await)
 }
 
 pub(super) async fn prepare_standbys(flow: &Workflow<'_>) -> Outcome {

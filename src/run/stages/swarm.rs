@@ -12,6 +12,7 @@ use super::restoring;
 use crate::run::checks::cut_off;
 use crate::run::driver::{Agenda, Outcome};
 use crate::run::image::ensure::supply_newcomers;
+use crate::run::nodes::former;
 use crate::run::nodes::settle::{self, Differences};
 use crate::run::workflow::Workflow;
 
@@ -30,14 +31,22 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outco
     let is_whole = settle::verify(flow, differences).await;
     agenda.exclude_followers(&mut flow.run.choices);
     flow.run.remember(&flow.fleet, flow.run.inventory, flow.run.file.as_ref()).await;
+    former::remember_replaced(flow.connections()).await;
     if !flow.is_well() {
-        return Outcome::Open;
+        // A failed step of one node must not keep the work of a lost one down.
+        let goes_on =
+            flow.run.replaces_lost_nodes() && flow.halt.is_none() && flow.view().manager().is_some();
+        return if goes_on { Outcome::Usable } else { Outcome::Open };
     }
     if is_whole {
         return Outcome::Done;
     }
     // A manager that is still off must not keep all services of a restored swarm down.
-    if restoring::is_due(flow.connections()) { Outcome::Usable } else { Outcome::Open }
+    if restoring::is_due(flow.connections()) || flow.run.replaces_lost_nodes() {
+        Outcome::Usable
+    } else {
+        Outcome::Open
+    }
 }
 
 /// Tries the images again that new members lack. The stacks may have brought other ones.

@@ -102,7 +102,7 @@ impl<'a> Backups<'a> {
     }
 
     /// The warnings about a backup that is incomplete, or whose repository is known to be damaged.
-    pub(super) fn flaws(&self, Route { volume, of, .. }: &Route, backup: &Listed) -> Vec<Finding> {
+    pub(in crate::run) fn flaws(&self, Route { volume, of, .. }: &Route, backup: &Listed) -> Vec<Finding> {
         let damage = self.catalog.states.get(of).and_then(|state| state.damage.as_ref());
         let damaged = damage.map(|fault| format!("this backup of {volume} may be damaged: {fault}"));
         let incomplete = self

@@ -46,7 +46,25 @@ pub(crate) async fn read_for(connections: Connections<'_>, wanted: &Wanted<'_>) 
     complete(connections, sources).await
 }
 
-/// The same for a deployment, which may have read no host. It does not wait for nodes that the swarm has given up.
+/// That of the first target that `has_copies`, or else of the first one, with its number.
+pub(crate) async fn of_best_target(
+    connections: Connections<'_>,
+    has_copies: impl Fn(&Catalog) -> bool,
+) -> (Catalog, usize) {
+    let first = read(connections, History::Whole).await;
+    if has_copies(&first) {
+        return (first, 0);
+    }
+    for target in 1..connections.run.inventory.backup.as_ref().map_or(0, |backup| backup.targets().count()) {
+        let further = read_for(connections, &Wanted { target, ..Wanted::default() }).await;
+        if has_copies(&further) {
+            return (further, target);
+        }
+    }
+    (first, 0)
+}
+
+/// The catalog for a deployment, which may have read no host. It does not wait for nodes that the swarm has given up.
 pub(crate) async fn for_deployment(
     connections: Connections<'_>,
     swarm: &SwarmSnapshot,

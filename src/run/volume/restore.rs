@@ -77,7 +77,7 @@ pub(crate) async fn restore(
 }
 
 /// The backup for each route, and the warnings about newer ones at other targets.
-pub(super) async fn choose(
+pub(in crate::run) async fn choose(
     backups: &mut Backups<'_>,
     catalog: &Catalog,
     routes: Vec<Result<Route, Finding>>,

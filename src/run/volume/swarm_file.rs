@@ -12,12 +12,14 @@ use skep_plan::cluster::ClusterView;
 use skep_plan::cluster::volume_backups::age;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_volumes::Catalog;
 
 use super::catalog::{self, History};
 use crate::run::Run;
 use crate::run::execute;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 
@@ -49,19 +51,26 @@ pub(in crate::run) async fn newest(
     let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::SwarmRestore)?;
     let flow = Workflow::open(run, false).await?;
     let catalog = catalog::read(flow.connections(), History::Whole).await;
-    let stored = catalog.states.iter().filter_map(|(node, state)| Some((node, state.swarm.as_ref()?)));
-    let stored = stored.map(|(node, last)| (last.node.clone().map_or(node.clone(), NodeName), last));
-    let content =
-        match (stored.max_by_key(|(_, snapshot)| snapshot.time), catalog::reader(flow.connections())) {
-            (Some((node, snapshot)), Some(reader)) => {
-                common
-                    .printer()
-                    .note(&format!("the newest backup of the swarm is {}", age(snapshot, catalog.now)));
-                stored_swarm(reader, &node, &snapshot.id, most).await.map_err(Failure::from)
-            }
-            _ => Err(Failure::failed("the backups of the volumes have no backup of the swarm")
-                .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")),
-        };
+    let content = fetch(flow.connections(), &catalog, most).await;
     flow.run.leave(&flow.fleet.sessions).await;
-    content
+    content?.ok_or_else(|| {
+        Failure::failed("the backups of the volumes have no backup of the swarm")
+            .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")
+    })
+}
+
+/// The same in a run that has read the repositories. None if they have no such file.
+pub(in crate::run) async fn fetch(
+    connections: Connections<'_>,
+    catalog: &Catalog,
+    most: u64,
+) -> Result<Option<Vec<u8>>, Fault> {
+    let stored = catalog.states.iter().filter_map(|(node, state)| Some((node, state.swarm.as_ref()?)));
+    let Some(((node, last), reader)) =
+        stored.max_by_key(|(_, last)| last.time).zip(catalog::reader(connections))
+    else {
+        return Ok(None);
+    };
+    connections.run.note(&format!("the newest backup of the swarm is {}", age(last, catalog.now)));
+    stored_swarm(reader, &last.node.clone().map_or(node.clone(), NodeName), &last.id, most).await.map(Some)
 }

@@ -35,7 +35,7 @@ pub(crate) async fn run(
     known_nodes(&inventory, wanted.on.as_slice(), |unknown| format!("the inventory has no node {unknown}"))?;
     let run =
         Run::begin(common, &inventory, choices(common, &Default::default()), Command::VolumeRestore, true)?;
-    let mut flow = Workflow::open(Run { words, lost: Some(lost.clone()), ..run }, true).await?;
+    let mut flow = Workflow::open(Run { words, lost: vec![lost.clone()], ..run }, true).await?;
     // A node that is off takes seconds to fail, and so does the reading of its backups.
     let reading = Box::pin(read(flow.connections(), lost, wanted, selection, target));
     let (silence, mut found) = tokio::join!(flow.run.confirm_loss(lost), reading);

@@ -103,6 +103,9 @@ impl Home<'_> {
     }
 
     fn obey(&mut self, command: &str) -> Run {
+        if command.starts_with("node lost") {
+            return super::rare::lose_for_good(self, &format!("{command} --new-swarm"));
+        }
         if command.starts_with("swarm recover") {
             // The user has said that they are lost for good.
             for fault in self.machines.faults.clone() {

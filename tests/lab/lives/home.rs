@@ -257,7 +257,10 @@ impl<'m> Home<'m> {
                 Rule::Advice.broken(format!("`skep {command}` blames a limit that it was not given")),
             ));
         }
-        Run { code, stdout, stderr }
+        let run = Run { code, stdout, stderr };
+        let repeats = run.repeats_refused(&Vec::from_iter(command.split(' ')));
+        self.report_of(command, repeats.then(|| Rule::Advice.broken("is refused, and advises itself")));
+        run
     }
 
     fn wait_for(&mut self, command: &str, mut child: Child) -> i32 {

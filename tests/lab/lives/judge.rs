@@ -318,7 +318,9 @@ fn unnamed_stop(
         project::is_its(container) || (before.wants(container) && !container.service.ends_with(served::JOB))
     };
     let is_named = |container: &Container| {
-        names(&plan, &name(container)) || (project::is_its(container) && names(&plan, project::NAME))
+        plan.contains("all containers restart")
+            || names(&plan, &name(container))
+            || (project::is_its(container) && names(&plan, project::NAME))
     };
     let mut ran = before.containers().filter(|(_, it)| is_server(it) && !by_serve.contains(&it.service));
     let (host, stopped) = ran.find(|(host, container)| {

@@ -7,7 +7,10 @@ use super::faults::{announce, cause, flash, working};
 use super::home::Home;
 use super::life::Feature;
 use super::machines::{Fault, SERVER, TAGS};
+use crate::checker::Rule;
+use crate::checker::view::Service;
 use crate::random::Random;
+use crate::support::Run;
 
 /// Lets apt believe that the installed engine is older than the one that it offers.
 const AGE_THE_ENGINE: &str =
@@ -81,6 +84,72 @@ pub(super) fn lost(home: &mut Home, random: &mut Random) -> Option<()> {
     let node = home.nodes().into_iter().find(|node| node.board == board)?;
     cause(home, Fault::Power(node.board));
     run(home, &format!("volume restore --lost {}", node.name))
+}
+
+/// A node dies, and the others get all its work.
+pub(super) fn give_up(home: &mut Home, random: &mut Random) -> Option<()> {
+    let is_possible = home.nodes().len() > 2 && home.machines.faults.is_empty();
+    let node = node(home, random, |node| is_possible && home.machines.disk.1 != Some(node.board))?;
+    cause(home, Fault::Power(node.board));
+    lose_for_good(home, &format!("node lost {} --new-swarm", node.name));
+    Some(())
+}
+
+/// Runs `skep node lost`, and pushes its inventory. The boards of those nodes never boot with their old cards again.
+pub(super) fn lose_for_good(home: &mut Home, command: &str) -> Run {
+    let lost = Vec::from_iter(
+        home.nodes().into_iter().filter(|node| command.split(' ').any(|word| word == node.name)),
+    );
+    for node in &lost {
+        flash(home, node.board);
+        home.machines.faults.insert(Fault::Power(node.board));
+    }
+    let run = home.skep(command);
+    let left = home.nodes();
+    for node in lost.iter().filter(|node| left.iter().all(|own| own.name != node.name)) {
+        home.machines.faults.remove(&Fault::Power(node.board));
+    }
+    if home.features.contains(&Feature::Serve) {
+        home.commit("");
+        home.serve_now("");
+    }
+    run
+}
+
+/// Neither `up` nor `serve` starts a stack that is stopped.
+pub(super) fn stop(home: &mut Home, random: &mut Random) -> Option<()> {
+    let stack = home.stack();
+    if home.skep(&format!("stack stop {stack}")).code == 0 {
+        if home.features.contains(&Feature::Serve) {
+            super::edits::push(home, random);
+        }
+        home.skep("up");
+        let view = home.calm();
+        let is_stopped = |service: &&Service| service.spec["Labels"]["skep.stopped"].is_string();
+        let rows = view
+            .services()
+            .iter()
+            .filter(|service| is_stopped(service) || service.name == format!("{stack}_rows"));
+        let running = rows
+            .filter(|service| view.running(service) > 0)
+            .map(|service| Rule::Truth.broken(format!("{} runs after its stop", service.name)));
+        running.for_each(|broken| home.report(Some(broken)));
+    }
+    run(home, &format!("stack start {stack}"))
+}
+
+/// A worker is off on purpose, and the status stays green.
+pub(super) fn holiday(home: &mut Home, random: &mut Random) -> Option<()> {
+    let node = node(home, random, |node| !node.is_manager && home.machines.faults.is_empty())?;
+    let was_green = home.ask("status").code == 0;
+    if home.skep(&format!("node away {}", node.name)).code == 0 {
+        cause(home, Fault::Power(node.board));
+        home.calm();
+        let is_red = was_green && home.ask("status").code != 0;
+        home.report(is_red.then(|| Rule::Truth.broken("the status is red for a node that is away")));
+        super::faults::heal(home, random);
+    }
+    run(home, &format!("node activate {}", node.name))
 }
 
 /// The user confirms the copy that has the rows.

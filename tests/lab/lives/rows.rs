@@ -91,10 +91,13 @@ impl Home<'_> {
 
     /// Notes the backups that a command has made, and those that its plan has named.
     pub(super) fn hear_of_data(&mut self, command: &str, run: &Run) {
-        let is_step = |line: &&str| line.starts_with("  ") || line.starts_with("backup  ");
+        let is_step = |line: &&str| {
+            line.starts_with("  ") || line.starts_with("backup  ") || line.starts_with("data  ")
+        };
         let steps = run.stdout.lines().filter(is_step).filter(|line| !line.contains("help:"));
-        let restores =
-            Vec::from_iter(steps.filter(|line| line.contains("restore") || line.contains("as it was")));
+        let restores = Vec::from_iter(steps.filter(|line| {
+            ["restore", "as it was", "from its copy"].iter().any(|words| line.contains(words))
+        }));
         let is_backup = command == "volume backup" && run.code == 0;
         self.failed_jobs.retain(|job| *job != "backup" || !is_backup);
         for store in &mut self.stores {

@@ -55,7 +55,7 @@ pub(super) fn after_pushes() {
     skep(bench, "status").exits(0);
 
     switch_off(bench, "n2");
-    skep(bench, "status").prints("--lost n2").never("rollback");
+    skep(bench, "status").prints("node lost n2").never("rollback");
 }
 
 pub(super) fn of_a_project() {

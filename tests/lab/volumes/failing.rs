@@ -107,7 +107,10 @@ fn other_faults() {
 
     bench.on("n2", "systemctl stop ssh");
     for command in ["status", "volume move web_db n4", "volume restore web_db", "node drain n2"] {
-        bench.skep(&Vec::from_iter(command.split(' ').chain(["--wait=0"]))).never("--on ").never("--lost");
+        bench
+            .skep(&Vec::from_iter(command.split(' ').chain(["--wait=0"])))
+            .never("--on ")
+            .never("from its copy");
     }
     skep(bench, "volume restore web_db --on n4").prints("n2 still runs, and has newer data of web_db");
 }

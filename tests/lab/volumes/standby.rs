@@ -59,7 +59,7 @@ pub(super) fn lost_node() {
     write_page(bench, "n2", "newer");
     bench.lab().stop_node(NAS).unwrap();
     switch_off(bench, "n2");
-    skep(bench, "status").prints("`skep volume restore --lost n2` starts it from its copy (").prints(" old)");
+    skep(bench, "status").prints("`skep node lost n2` starts it from its copy (").prints(" old)");
     skep(bench, "volume restore --lost n2").exits(0);
     shows(bench, "n4", "web_db", "first");
     skep(bench, "volume restore --lost n2").exits(0).says("no service of the swarm waits");

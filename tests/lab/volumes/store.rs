@@ -24,12 +24,19 @@ pub(super) fn lab(test: &str, nodes: usize, release: Option<&str>) -> Bench {
     bench.on(
         NAS,
         "printf 'version: 0.1\\nstorage: {filesystem: {rootdirectory: /srv/registry}}\\nhttp: {addr: \":5000\"}\\n' >/etc/docker/registry/config.yml
-         install -d -o docker-registry /srv/registry && systemctl restart docker-registry
-         cd / && tar -ch bin/sh bin/sleep bin/cat $(ldd bin/sh bin/sleep bin/cat | grep -o '/lib[^ ]*' | sort -u) |
-             docker import - localhost:5000/library/page
-         for try in $(seq 30); do docker push -q localhost:5000/library/page && break; sleep 1; done",
+         install -d -o docker-registry /srv/registry && systemctl restart docker-registry",
     );
+    push_image(&bench, "page", "bin/sh bin/sleep bin/cat");
     bench
+}
+
+/// Gives the NAS an image with these programs.
+pub(super) fn push_image(bench: &Bench, name: &str, programs: &str) {
+    let script = format!(
+        "cd / && tar -ch {programs} $(ldd {programs} | grep -o '/lib[^ ]*' | sort -u) | docker import - localhost:5000/library/{name}
+         for try in $(seq 30); do docker push -q localhost:5000/library/{name} && break; sleep 1; done"
+    );
+    bench.on(NAS, &script);
 }
 
 /// The section `engine`, with which nodes find that image.

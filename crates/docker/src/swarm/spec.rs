@@ -102,9 +102,9 @@ impl Spec {
         self.json["Mode"]["Replicated"]["Replicas"].as_u64()
     }
 
-    /// Whether it is scaled to no task.
+    /// Whether it is scaled to no task, or is stopped.
     pub fn is_off(&self) -> bool {
-        self.replicas() == Some(0)
+        self.replicas() == Some(0) || self.is_stopped()
     }
 
     /// How many tasks have to run or to finish. None if that depends on the nodes.

@@ -111,12 +111,23 @@ pub async fn connect_members<'n, T, W: Future<Output = T>>(
     is_down: impl Fn(&NodeName) -> bool,
     work: impl Fn(&'n Node, Result<HostSession, Missed>) -> W,
 ) -> Result<Vec<T>, std::io::Error> {
+    connect_unless_silent(nodes, options, sink, |node| is_down(node).then_some(silence::SILENCE), work).await
+}
+
+/// The same with a time for each node that is known to be off. Its address has to react in that time.
+pub async fn connect_unless_silent<'n, T, W: Future<Output = T>>(
+    nodes: &'n [Node],
+    options: &Options,
+    sink: Sink,
+    limit: impl Fn(&NodeName) -> Option<Duration>,
+    work: impl Fn(&'n Node, Result<HostSession, Missed>) -> W,
+) -> Result<Vec<T>, std::io::Error> {
     let agents = Arc::new(Agents::find(options.agent_dir.as_deref())?);
     let ssh = ssh_options(options, &sink);
     let config = SshConfig::of_user();
     let secrets = Secrets::resolve(nodes, &options.first_logins).await;
     let keyring = Arc::new(Keyring::new(options.ask_secret.clone()));
-    let (secrets, ssh, config, work, is_down) = (&secrets, &ssh, &config, &work, &is_down);
+    let (secrets, ssh, config, work, limit) = (&secrets, &ssh, &config, &work, &limit);
     let opened = stream::iter(nodes.iter().enumerate()).map(|(place, node)| {
         let (agents, keyring, sink) = (Arc::clone(&agents), Arc::clone(&keyring), &sink);
         async move {
@@ -131,8 +142,7 @@ pub async fn connect_members<'n, T, W: Future<Output = T>>(
                     login: target.password.clone(),
                     ..Passwords::of(&node.name.0, &target.user, keyring)
                 };
-                let silence =
-                    silence::of_node_that_is_down(node, target.clone(), ssh, || is_down(&node.name));
+                let silence = silence::of_node_that_is_down(node, target.clone(), ssh, || limit(&node.name));
                 tokio::select! {
                     session = connector.open(target, passwords, agents) => session,
                     error = silence => Err(Missed::of(node, &error)),

@@ -59,6 +59,9 @@ impl<'a> Deployment<'a> {
         let files = Sides { wanted: &self.wanted, local, node: &on_node.folder, winners }.compare();
         files.revise(&mut self.wanted, on_node.last.as_ref());
         self.wanted.label_versions();
+        if let Some(earlier) = on_node.earlier() {
+            self.wanted.memory_mut().stopped.clone_from(&earlier.memory().stopped);
+        }
         let outdated = self.outdated();
         let mut change = ProjectChange::new(self.wanted.name(), self.node, Work::Remove);
         let mut replaced = BTreeMap::new();
@@ -105,6 +108,7 @@ impl<'a> Deployment<'a> {
             Vec::from_iter(wanted.services().filter(|service| is_meant(*service)).map(|it| it.key.to_owned()))
         };
         let is_made = |service: ProjectService<'_>| made.iter().any(|key| key == service.key);
+        let may_run = |service: ProjectService<'_>| !wanted.memory().stopped.contains(service.key);
         let is_changed = |service: ProjectService<'_>| is_made(service) || self.is_unproven(service);
         let condition = |key: &str| unwell.iter().find(|one| one.key == key).map(|one| one.health.condition);
         let new =
@@ -118,8 +122,12 @@ impl<'a> Deployment<'a> {
             last: if self.data.is_none() { on_node.last.clone() } else { None },
             previous: on_node.previous.clone(),
             changed: keys(&is_changed),
-            started: keys(&|service| is_made(service) || condition(service.key) == Some(Condition::Stopped)),
-            awaited: keys(&|service| is_changed(service) || condition(service.key).is_some()),
+            started: keys(&|service| {
+                may_run(service) && (is_made(service) || condition(service.key) == Some(Condition::Stopped))
+            }),
+            awaited: keys(&|service| {
+                may_run(service) && (is_changed(service) || condition(service.key).is_some())
+            }),
             built: keys(&|service| is_made(service) && self.needs_build(service, &files)),
             publishes: self.publishes(made.is_empty() && removed.is_empty()),
             heirs: heirs.unwrap_or_default(),

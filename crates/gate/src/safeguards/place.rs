@@ -59,9 +59,10 @@ fn gets_a_task(spec: &Spec, input: &GateInput<'_>, forecast: &Forecast) -> bool 
 
 fn promise(one: &Disruption, downtime: &Downtime) -> Fate {
     match downtime {
-        Downtime::ForGood | Downtime::UntilItsNextRun | Downtime::UntilItsReplacementRuns => {
-            Fate::NotCompared
-        }
+        Downtime::ForGood
+        | Downtime::UntilStackStart
+        | Downtime::UntilItsNextRun
+        | Downtime::UntilItsReplacementRuns => Fate::NotCompared,
         Downtime::UntilStart | Downtime::UntilActivated(_) | Downtime::UntilFixed => Fate::Waits,
         _ if one.no_room.is_some() => Fate::Fewer,
         _ => Fate::Replaced,
@@ -99,6 +100,7 @@ enum Downtime {
     UntilItsNextRun,
     PartOfThisRun,
     UntilStart,
+    UntilStackStart,
     UntilActivated(String),
     UntilFixed,
     ForGood,
@@ -122,6 +124,9 @@ fn fate(
     };
     if forecast.ends_swarm() {
         return ("ends with the swarm".to_owned(), Downtime::ForGood);
+    }
+    if next.is_stopped() {
+        return ("stops".to_owned(), Downtime::UntilStackStart);
     }
     if next.is_off() {
         return ("stops: it has 0 replicas".to_owned(), Downtime::ForGood);
@@ -293,6 +298,7 @@ impl fmt::Display for Downtime {
             Self::UntilItsNextRun => write!(f, "until its next run"),
             Self::PartOfThisRun => write!(f, "a part of this run"),
             Self::UntilStart => write!(f, "until `skep start`"),
+            Self::UntilStackStart => write!(f, "until `skep stack start`"),
             Self::UntilActivated(node) => write!(f, "until `skep node activate {node}`"),
             Self::UntilFixed => write!(f, "until you fix that"),
             Self::ForGood => write!(f, "for good"),

@@ -73,7 +73,7 @@ fn runs_once(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Ver
 }
 
 fn has_a_sound_disk(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
-    let starts = matches!(change.work, Work::Restart(..)) || !change.starting().is_empty();
+    let starts = matches!(change.work, Work::Restart(..) | Work::Start(..)) || !change.starting().is_empty();
     let failing =
         input.on_node.failing.iter().filter(|it| starts && (it.stops_writes() || input.on_node.is_new_home));
     verdict.refusals.extend(failing.map(|cause| cannot_start(&change.shown.stack, &change.node, cause)));
@@ -206,8 +206,8 @@ fn keeps_data_if_renamed(change: &ProjectChange, input: &ProjectInput<'_>, verdi
 fn awaits_restore(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
     let note = match &change.work {
         Work::Deploy(rollout) if !rollout.started.is_empty() => Some(Note::of(&rollout.wanted)),
-        Work::Restart(..) => input.on_node.note.clone(),
-        Work::Deploy(_) | Work::Remove => None,
+        Work::Restart(..) | Work::Start(..) => input.on_node.note.clone(),
+        Work::Deploy(_) | Work::Stop(..) | Work::Remove => None,
     };
     let Some(member) = input.swarm.members.iter().find(|member| member.name() == change.node.0) else {
         return;

@@ -136,7 +136,7 @@ impl ShareState {
         let then = "the services go on by themselves";
         Some(match server {
             _ if self.is_stopped => finding.then_run(NextCommand::up(format!("serves it again; {then}"))),
-            Some(node) if !view.hosts.contains_key(node) => finding.remedy(format!("bring {node} back; {then}")),
+            Some(node) if !view.hosts.contains_key(node) => finding.remedy(format!("bring {node} back; {then}; if it is lost, `skep node lost {node}` gives the share to another node")),
             _ if self.unanswered.is_empty() => finding.then_run(NextCommand::up("mounts it, or names the cause")),
             Some(node) => finding.remedy(format!(
                 "on {node}, run `systemctl start nfs-server`; if that runs already, `skep audit` finds the cause"

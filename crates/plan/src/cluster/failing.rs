@@ -44,7 +44,7 @@ pub fn with_way_out(view: &ClusterView<'_>, node: &NodeName, next_move: Option<S
     }
     let message = statement(node, failing);
     let last = format!(
-        "then reboot {node}, which checks the disk; if this comes back, run `skep node replace {node} HOST` with a new one"
+        "then reboot {node}, which checks the disk; if this comes back, run `skep node replace {node} HOST` with a new one, or `skep node lost {node}`"
     );
     if host.facts.backup.is_none() {
         return Some(Finding::of(

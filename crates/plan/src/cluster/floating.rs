@@ -38,6 +38,15 @@ pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
 
 /// `awaits_deployment` says whether no service publishes a port, while the inventory has stacks.
 pub fn findings_with(view: &ClusterView<'_>, awaits_deployment: &dyn Fn(u16) -> bool) -> Vec<Finding> {
+    findings_of(view, sockets(view), awaits_deployment)
+}
+
+/// The same for some of the addresses.
+pub(crate) fn findings_of(
+    view: &ClusterView<'_>,
+    sockets: BTreeSet<SocketAddrV4>,
+    awaits_deployment: &dyn Fn(u16) -> bool,
+) -> Vec<Finding> {
     let refusals = view.hosts.iter().filter_map(|(node, host)| {
         let cause = host.facts.surroundings.floating.refusal.as_ref()?;
         let message = format!(
@@ -46,7 +55,7 @@ pub fn findings_with(view: &ClusterView<'_>, awaits_deployment: &dyn Fn(u16) -> 
         Some(Finding::of(node, message, REFUSED_HELP))
     });
     refusals
-        .chain(sockets(view).into_iter().filter_map(|socket| finding(view, socket, awaits_deployment)))
+        .chain(sockets.into_iter().filter_map(|socket| finding(view, socket, awaits_deployment)))
         .collect()
 }
 

@@ -54,7 +54,7 @@ pub fn without_copy(view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> 
                 String::new()
             };
             let help = format!(
-                "switch {holder} on{meanwhile}; if it is lost, `skep node replace {holder} HOST` or `skep node rm {holder}` makes new copies"
+                "switch {holder} on{meanwhile}; if it is lost, `skep node lost {holder}` makes new copies"
             );
             Some(Finding::warning_of(node, format!("{lack}: {holder} keeps its backups, and is down"), help))
         }

@@ -54,7 +54,7 @@ pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> Str
     if own.is_empty() {
         return format!(
             "switch on its managers ({known}); if one of them is not in the inventory, add it, at least until \
-             others have its role"
+             others have its role; if they are lost, `skep node lost NODE` goes on without them"
         );
     }
     let blank = blank_hosts(membership, &Vec::from_iter(managers.iter().map(|manager| ip(manager))));

@@ -35,6 +35,11 @@ pub(super) fn compose(inventory: &Inventory, node: &NodeName, host: &Host) -> Co
     distribution::compose(&host.facts.system).map_or(Compose::Unavailable, Compose::Package)
 }
 
+/// Whether a host could run the projects of this node.
+pub(crate) fn can_run_projects(inventory: &Inventory, of: &NodeName, host: &Host) -> bool {
+    !matches!(compose(inventory, of, host), Compose::Unavailable)
+}
+
 /// The refusal if a node cannot get Compose.
 pub(super) fn refusal(view: &ClusterView<'_>, node: &NodeName, host: &Host) -> Option<Finding> {
     let Compose::Unavailable = compose(view.inventory, node, host) else { return None };

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use skep_agent::facts::Inspection;
 use skep_agent::resource::exports::options::{effective, is_nfs4_root};
 use skep_agent::resource::{Change, Problem, TextChange, dropin, exports, mount};
-use skep_base::words::{shell_word, typed_word};
+use skep_base::words::typed_word;
 use skep_inventory::model::{Inventory, Node, Share, ShareMount};
 use skep_inventory::sharing;
 
@@ -112,7 +112,7 @@ pub fn judge(
     found.into_iter().map(|finding| finding.about([node.name.clone()])).collect()
 }
 
-/// Warns of files that the user has to move, because skep does not move files.
+/// Warns of files that the user has to move or to remove.
 pub(super) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
     for (node, host) in view.seen() {
@@ -142,7 +142,7 @@ fn taken(inventory: &Inventory, node: &Node, host: &Host) -> Vec<Finding> {
 }
 
 /// The shares that a host exports now because of skep, with their names and directories.
-fn exported(host: &Host) -> Vec<(String, PathBuf)> {
+pub(crate) fn exported(host: &Host) -> Vec<(String, PathBuf)> {
     let mut shares: Vec<(String, PathBuf)> = Vec::new();
     let mut name = None;
     for line in host.exports().and_then(|observed| observed.text.as_deref()).unwrap_or_default().lines() {
@@ -170,21 +170,8 @@ fn left_behind(inventory: &Inventory, node: &Node, name: &str, path: &PathBuf) -
             let (old, new) = (typed_word(&format!("{old}/.")), typed_word(&format!("{new}/")));
             (message, format!("copy them on {from}: `cp -a -u {old} {new}`"), vec![from.clone()])
         }
-        Some(share) => {
-            let (to, new) = (&share.server, share.path.display());
-            let message =
-                format!("the share {name} moves from {from} to {to}, but its files stay in {old} on {from}");
-            // ssh gives the command to another shell, on the host.
-            let remote = |directory: &str| match typed_word(directory) {
-                word if word == directory => word,
-                word => shell_word(&word),
-            };
-            let (source, target) = (remote(&old.to_string()), remote(&new.to_string()));
-            let help = format!(
-                "copy them, as root on both hosts: `ssh {from} tar -C {source} -c . | ssh {to} tar -C {target} -x --keep-newer-files`"
-            );
-            (message, help, vec![from.clone(), to.clone()])
-        }
+        // Its files follow it to another server.
+        Some(_) => return None,
         None => {
             let message = format!("{from} no longer shares {old}; its files stay there");
             (message, "remove them yourself if nobody needs them".to_owned(), vec![from.clone()])

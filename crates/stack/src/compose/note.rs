@@ -10,9 +10,13 @@ use skep_plan::cluster::{Finding, Host, NextCommand};
 
 use super::{Document, LABEL};
 use crate::health::{Condition, ServiceHealth};
+use crate::on_purpose;
 use crate::project::health::Entrances;
 
 const VERSION: u32 = 1;
+
+/// In the label of a member, this follows the key of a stopped service.
+const STOPPED: &str = ":stopped";
 
 /// The part of a project that has no secrets. Its node reports it with its facts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +36,8 @@ pub(crate) struct NotedService {
     /// It then needs no container, and a prune may remove that.
     #[serde(default)]
     has_finished: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_stopped: bool,
     #[serde(default)]
     pub(crate) entrances: Entrances,
 }
@@ -57,6 +63,7 @@ impl Note {
                     replicas: service.replicas(),
                     may_end: service.may_end(),
                     has_finished: document.memory.finished.contains(service.key),
+                    is_stopped: document.memory.stopped.contains(service.key),
                     entrances: Entrances::of(service),
                 },
             )
@@ -89,9 +96,14 @@ impl Note {
     pub fn on_member(member: &Member) -> Vec<Self> {
         let note = |(key, services): (&str, &str)| {
             let name = key.strip_prefix(LABEL)?.to_owned();
-            let services = services
-                .split_terminator(',')
-                .map(|key| (key.to_owned(), NotedService { replicas: 1, ..NotedService::default() }));
+            let services = services.split_terminator(',').map(|word| {
+                let service = NotedService {
+                    replicas: 1,
+                    is_stopped: word.ends_with(STOPPED),
+                    ..NotedService::default()
+                };
+                (word.trim_end_matches(STOPPED).to_owned(), service)
+            });
             Some(Self { version: VERSION, name, services: services.collect(), storage: BTreeSet::new() })
         };
         member.labels().pairs().filter_map(note).collect()
@@ -104,7 +116,10 @@ impl Note {
 
     /// The value of that label.
     pub fn label(&self) -> String {
-        Vec::from_iter(self.services.keys().cloned()).join(",")
+        let word = |(key, service): (&String, &NotedService)| {
+            if service.is_stopped { format!("{key}{STOPPED}") } else { key.clone() }
+        };
+        Vec::from_iter(self.services.iter().map(word)).join(",")
     }
 
     /// The same with only these services.
@@ -135,7 +150,7 @@ impl Note {
                 Some((Condition::Starting, _)) => (Condition::Starting, "its container starts".to_owned()),
                 Some((condition, status)) => (condition, format!("on {node}, {status}")),
             };
-            let health = ServiceHealth {
+            let mut health = ServiceHealth {
                 service: format!("{}_{key}", self.name),
                 stack: Some(self.name.clone()),
                 condition,
@@ -147,6 +162,13 @@ impl Note {
                 wanted: wanted.replicas,
                 reason,
             };
+            if wanted.is_stopped
+                && own
+                    .iter()
+                    .all(|one| matches!(Activity::of(&one.status), Activity::Succeeded | Activity::Stopped))
+            {
+                health = on_purpose::resting(&health, on_purpose::STOPPED);
+            }
             ProjectHealth { key: key.clone(), node: node.clone(), health }
         };
         self.services.iter().map(one).collect()

@@ -87,6 +87,9 @@ pub fn runs_now(spec: &Spec) -> bool {
 }
 
 fn next_run(spec: &Spec, now: Timestamp) -> Option<String> {
+    if spec.is_stopped() {
+        return Some("none; it is stopped".to_owned());
+    }
     if is_off(spec) {
         return Some(format!("none; {OFF}"));
     }

@@ -104,7 +104,7 @@ impl ServiceRecord {
 
 /// A sum of a service. A restart, a pin or a newer image of its tag does not change it.
 pub fn fingerprint(service: &Service) -> String {
-    sum(&pins::unpinned(service.spec()))
+    sum(&pins::unpinned(&service.spec().started()))
 }
 
 fn sum(running: &Spec) -> String {

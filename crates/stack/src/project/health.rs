@@ -77,3 +77,13 @@ pub fn addresses(
 pub fn key_of<'n>(note: &Note, service: &'n str) -> Option<&'n str> {
     service.strip_prefix(&note.name)?.strip_prefix('_').filter(|key| note.services.contains_key(*key))
 }
+
+/// The keys of the services that the owner has stopped.
+pub fn stopped(note: &Note) -> impl Iterator<Item = &String> {
+    note.services.iter().filter(|(_, service)| service.is_stopped).map(|(key, _)| key)
+}
+
+/// Whether one of those publishes this port.
+pub(crate) fn has_stopped_port(note: &Note, number: u64) -> bool {
+    stopped(note).flat_map(|key| &note.services[key].entrances.ports).any(|port| port.number == number)
+}

@@ -29,6 +29,9 @@ pub struct Memory {
     pub anonymous: BTreeMap<String, BTreeMap<String, String>>,
     /// The services that have done their work and ended.
     pub finished: BTreeSet<String>,
+    /// Those that the owner has stopped.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub stopped: BTreeSet<String>,
 }
 
 /// The [`Memory`] of a [`Document`], whose own methods are a part of the library.
@@ -74,6 +77,9 @@ impl Remembers for Document {
             let mut anonymous = if own.len() == 1 { anonymous_volumes(first) } else { BTreeMap::new() };
             anonymous.retain(|_, name| service.storage().all(|declared| declared.name != *name));
             memory.anonymous.insert(key.clone(), anonymous);
+            if memory.stopped.contains(&key) {
+                continue;
+            }
             if service.may_end() && own.iter().all(|one| one.has_succeeded()) {
                 memory.finished.insert(key);
             } else {

@@ -95,3 +95,8 @@ pub fn stored_names(document: &Document) -> BTreeSet<String> {
     let paths = objects.map(|(_, object)| &object["file"]).chain(profiles);
     paths.filter_map(|path| stored_name(document.name(), text(path))).map(str::to_owned).collect()
 }
+
+/// Whether the engine starts its containers at each boot, even if they were stopped.
+pub fn always_restarts(service: ProjectService<'_>) -> bool {
+    service.json["restart"] == "always" || service.json["deploy"]["restart_policy"]["condition"] == "any"
+}

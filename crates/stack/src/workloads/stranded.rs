@@ -32,11 +32,9 @@ fn kind_and_help(workload: &Workload<'_>) -> (&'static str, &'static str) {
     match workload {
         Workload::Service(_) => ("services", CONSTRAINTS),
         Workload::Job(_) => ("jobs", CONSTRAINTS),
-        Workload::Project(_) => {
-            ("Compose projects", "change their `compose_on`, and run `skep up`, which names the restore")
-        }
+        Workload::Project(_) => ("Compose projects", "`skep node lost` gives them to another node"),
         Workload::Share(_) => {
-            ("shares", "what uses them hangs; `skep node replace` lets another machine serve them")
+            ("shares", "what uses them hangs; `skep node lost` lets another node serve them")
         }
     }
 }

@@ -12,6 +12,7 @@ use skep_stack::compare::Change;
 use skep_stack::health::Condition;
 use skep_stack::image::Image;
 use skep_stack::jobs::NEXT_RUN;
+use skep_stack::on_purpose::STATE;
 use skep_stack::plan::{ServiceAction, ServicePlan, StackPlan};
 use skep_stack::plugins::Plugin;
 use skep_stack::removals::{Removal, RemovalKind};
@@ -173,11 +174,12 @@ fn about_containers(plan: &StackPlan, service: &ServicePlan) -> Option<String> {
 }
 
 fn service_lines(plan: &StackPlan, service: &ServicePlan, surface: &Surface) -> Vec<String> {
-    let is_job = service.changes.iter().any(|change| change.key == NEXT_RUN);
+    let names_its_effect =
+        service.changes.iter().any(|change| [NEXT_RUN, STATE].contains(&change.key.as_str()));
     let (tone, what, more) = match service.fate {
         ServiceAction::Unchanged => (Tone::Dim, "keep  ", ""),
         ServiceAction::Created => (Tone::Good, "create", ""),
-        ServiceAction::Updated if is_job => (Tone::Accent, "change", ""),
+        ServiceAction::Updated if names_its_effect => (Tone::Accent, "change", ""),
         ServiceAction::Updated if service.restarts => (Tone::Warn, "change", ", which restarts its tasks"),
         ServiceAction::Updated => (Tone::Accent, "change", ", its tasks keep running"),
         ServiceAction::Replaced => (Tone::Bad, "change", ", which removes it and creates it again"),

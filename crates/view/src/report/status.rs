@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use skep_agent::host::Fault;
 use skep_base::words::{count, needed, size};
 use skep_inventory::model::{NodeName, Role};
+use skep_plan::away;
 use skep_plan::cluster::Obstacle;
 use skep_plan::cluster::health::{Health, Missing, NodeHealth, NodeRef};
 use skep_plan::cluster::{Finding, NODE_LABEL, NextCommand, own_labels};
@@ -208,12 +209,19 @@ pub(super) fn title_of_missing(health: &Health) -> &'static str {
 fn member(node: &NodeHealth, surface: &Surface) -> Item {
     let symbols = surface.symbols();
     let (sign, tone, note) = match () {
+        () if is_away(node) => {
+            (if node.is_up() { symbols.up } else { symbols.down }, Tone::Dim, "away".to_owned())
+        }
         () if !node.is_up() => (symbols.down, Tone::Bad, state(node)),
         () if node.availability != "active" => (symbols.up, Tone::Warn, clean(&node.availability)),
         () if node.leader => (symbols.leader, Tone::Good, "leader".to_owned()),
         () => (symbols.up, Tone::Good, String::new()),
     };
     Item { sign, tone, name: display_name(node), note }
+}
+
+fn is_away(node: &NodeHealth) -> bool {
+    away::is_away(&node.availability, &node.labels)
 }
 
 /// The state of a node. If a manager is ready but takes no part in the raft store, this is its reachability.
@@ -242,13 +250,23 @@ fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
         let role = if node.leader { "leader".to_owned() } else { node.role.to_string() };
         let availability = match node.availability.as_str() {
             "active" => Cell::from("active"),
+            _ if is_away(node) => Cell::new("away", Tone::Dim),
             other => Cell::new(other, Tone::Warn),
         };
         let usage = node.name.as_ref().and_then(|name| usage.get(name));
         table.row(vec![
             Cell::new(display_name(node), Tone::Strong),
             Cell::from(role),
-            Cell::new(state(node), if node.is_up() { Tone::Good } else { Tone::Bad }),
+            Cell::new(
+                state(node),
+                if node.is_up() {
+                    Tone::Good
+                } else if is_away(node) {
+                    Tone::Dim
+                } else {
+                    Tone::Bad
+                },
+            ),
             availability,
             Cell::from(&node.addr),
             portion(usage.map(|usage| usage.memory)),
@@ -314,7 +332,7 @@ impl From<Condition> for Tone {
 /// The labels of a node, without those that repeat its name, its other labels, its devices and its projects.
 fn labels(node: &NodeHealth) -> String {
     let own = node.labels.iter().filter(|(key, _)| {
-        ![NODE_LABEL, own_labels::LABEL].contains(&key.as_str())
+        ![NODE_LABEL, own_labels::LABEL, skep_docker::AWAY].contains(&key.as_str())
             && !key.starts_with(skep_inventory::hardware::LABEL)
             && !key.starts_with(skep_stack::compose::LABEL)
     });

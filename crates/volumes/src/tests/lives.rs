@@ -212,6 +212,7 @@ impl Life {
                 &catalog,
                 &Choice { volume, node: node.into(), is_empty: words.len() > 3, force: false },
             ),
+            ["lost", node] => self.plan(&format!("restore --lost {node}")),
             ["ls"] => Plan::refused(listing::missed(&catalog)),
             ["restore", which, ..] => {
                 let volumes = Vec::from_iter((which == DATA).then_some(volume));
@@ -251,7 +252,7 @@ impl Life {
         plan.steps().take(done).for_each(|(_, step)| self.home.execute(step));
         self.note(format!("{command} ({done} of {all} steps): {}", steps(&plan)));
         self.check_start(command);
-        let problem = if command.contains("--lost") { plan.problems.first() } else { None };
+        let problem = if command.contains("lost ") { plan.problems.first() } else { None };
         plan.refusals.first().or(problem).map(|refusal| refusal.help())
     }
 

@@ -2,9 +2,11 @@
 
 use skep_base::words::list;
 use skep_docker::SwarmSnapshot;
+use skep_plan::away;
 use skep_plan::cluster::{ClusterView, Finding, NextCommand};
 use skep_plan::rules::grouped;
 use skep_stack::compose::{self, ProjectHealth};
+use skep_stack::on_purpose;
 use skep_stack::plan::of_stack;
 use skep_stack::workloads::{self, Project, Workload};
 
@@ -17,6 +19,13 @@ pub fn project_services(view: &ClusterView<'_>, swarm: &SwarmSnapshot) -> Vec<Pr
         let Project { node, note, .. } = &project;
         match project.health() {
             Some(services) => all.extend(services),
+            None if away::off(view).contains(node) => {
+                let rest = |one: ProjectHealth| ProjectHealth {
+                    health: on_purpose::resting(&one.health, &on_purpose::waits_for(&node.0)),
+                    ..one
+                };
+                all.extend(note.judge(node, &[]).into_iter().map(rest));
+            }
             None if compose::members(&note.name, swarm)
                 .iter()
                 .any(|member| member.name() == node.0 && member.is_down()) =>
@@ -36,16 +45,18 @@ pub(super) fn problems(
     services: &[ProjectHealth],
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
-    let (read, unread): (Vec<_>, Vec<_>) =
-        services.iter().partition(|one| view.hosts.contains_key(&one.node));
-    for one in read.iter().filter(|one| one.health.needs_help()) {
+    let (read, unread): (Vec<_>, Vec<_>) = services
+        .iter()
+        .filter(|one| one.health.needs_help())
+        .partition(|one| view.hosts.contains_key(&one.node));
+    for one in read {
         let kind = if one.health.running == 0 { ProblemKind::NoTask } else { ProblemKind::FewTasks };
         problems.push(Problem::new(kind, Subject::Service(one.health.service.clone()), one.finding()));
     }
     for (node, names) in grouped(unread.iter().map(|one| (&one.node, &one.health.service))) {
         let message = format!("these services wait for {node}, which is down: {}", list(&names));
         let help = format!(
-            "they start by themselves when {node} is back; if it is lost, change their `compose_on`, and run `skep up`"
+            "they start by themselves when {node} is back; if it is lost, `skep node lost {node}` starts them on another node"
         );
         problems.push(Problem::new(
             ProblemKind::NoTask,

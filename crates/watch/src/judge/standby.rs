@@ -42,7 +42,9 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &Sw
                 if !input.view.hosts.contains_key(node)
                     && input.health.member(node).is_none_or(|it| it.state != "ready") =>
             {
-                take_over::advice(catalog, node)
+                take_over::advice(catalog, node).or_else(|| {
+                    Some(format!("if it is lost, `skep node lost {node}` gives its work to the others"))
+                })
             }
             (DeployFailed | UpdateFailed | RolledBack | Crashes, Subject::Service(name)) => swarm
                 .service(name)

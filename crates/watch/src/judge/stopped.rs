@@ -1,9 +1,13 @@
-//! A restore or a shutdown that keeps services down. It is one problem, in the place of one for each service.
+//! What keeps services down on purpose. A restore or a shutdown is one problem, in the place of one for each service. What the
+//! owner has stopped or switched off is none.
 
 use skep_docker::SwarmSnapshot;
+use skep_inventory::model::NodeName;
+use skep_plan::away;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::cluster::{ClusterView, restoring};
 use skep_plan::plan::shutdown;
+use skep_stack::on_purpose;
 use skep_stack::pins;
 
 use crate::{Problem, ProblemKind, Subject};
@@ -21,6 +25,18 @@ pub(super) fn explain(problems: &mut Vec<Problem>, view: &ClusterView<'_>, swarm
         problems.retain(|problem| !is_effect(problem) || lacks_data(problem, swarm));
     }
     problems.insert(0, Problem::new(ProblemKind::Differs, Subject::Swarm, finding));
+}
+
+/// Takes out the problems of nodes that are away, and of services that rest.
+pub(super) fn leave_out_intended(problems: &mut Vec<Problem>, view: &ClusterView<'_>, swarm: &SwarmSnapshot) {
+    let is_away = |node: &NodeName| view.hosts.values().flat_map(away::known_to).any(|own| own == *node);
+    let rests =
+        |name: &str| swarm.service(name).is_some_and(|service| on_purpose::reason(service, swarm).is_some());
+    problems.retain(|problem| match &problem.subject {
+        Subject::Node(node) => problem.kind != ProblemKind::NodeDown || !is_away(node),
+        Subject::Service(name) => !is_effect(problem) || !rests(name),
+        Subject::Swarm => true,
+    });
 }
 
 fn is_effect(problem: &Problem) -> bool {

@@ -48,6 +48,8 @@ pub(crate) struct HostAnswers<'a> {
     pub(crate) is_served: bool,
     /// The sessions through which the copies of a volume can be measured.
     pub(crate) sessions: Option<&'a Sessions>,
+    /// What old machines do that are on again.
+    pub(crate) returned: Vec<Finding>,
 }
 
 /// The result of one look.
@@ -97,7 +99,7 @@ pub(crate) struct Monitor {
 impl Monitor {
     /// The manager may take `limit`.
     pub(crate) async fn judge(&mut self, answers: HostAnswers<'_>, limit: Duration) -> Judgement {
-        let HostAnswers { view, unreachable, silent, manager, is_served, sessions } = answers;
+        let HostAnswers { view, unreachable, silent, manager, is_served, sessions, returned } = answers;
         let (running, ledger) = match &manager {
             Some(manager) => ask(manager, is_served, limit).await,
             None => (None, None),
@@ -118,6 +120,14 @@ impl Monitor {
             running: running.as_ref(),
             ledger: ledger.as_ref().unwrap_or(&none),
         });
+        look.problems.splice(
+            ..0,
+            returned.into_iter().map(|finding| Problem {
+                kind: ProblemKind::Differs,
+                subject: Subject::Swarm,
+                finding,
+            }),
+        );
         let observed = running.and_then(Result::ok).map(Arc::new);
         if !is_served
             && let Some(finding) = observed.as_ref().and_then(|swarm| jobs::unserved(swarm, view.inventory))

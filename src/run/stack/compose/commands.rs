@@ -7,17 +7,18 @@ use skep_docker::SwarmSnapshot;
 use skep_exec::apply::project::Compose;
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
-use skep_gate::project::{OnNode, ProjectChange, ProjectInput};
-use skep_gate::{Allowed, Decision};
+use skep_gate::project::{OnNode, ProjectChange, ProjectInput, Work};
+use skep_gate::{Allowed, Decision, Wish};
 use skep_inventory::model::NodeName;
 use skep_stack::compose::{self, Note, ProjectHealth};
+use skep_stack::project::Remembers;
 
 use super::select::{Selected, Selection};
 use super::{executor, on_node};
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
-use crate::run::stack::START_LIMIT;
-use crate::run::workflow::Workflow;
+use crate::run::stack::{START_LIMIT, stop};
+use crate::run::workflow::{DO_THIS, Workflow};
 
 /// Shows the plan of a restart, asks, and restarts. Returns whether the services run.
 pub(crate) async fn restart(
@@ -28,6 +29,11 @@ pub(crate) async fn restart(
 ) -> Result<bool, Failure> {
     let connections = flow.connections();
     let Selected { on_node, deployed, keys } = selection.read(connections).await?;
+    if keys.iter().all(|key| deployed.memory().stopped.contains(key)) {
+        return Err(stop::is_stopped(&Vec::from_iter(
+            keys.iter().map(|key| format!("{}_{key}", selection.name)),
+        )));
+    }
     let decision = decide(
         connections,
         &ProjectChange::restart(selection.node, &on_node, &deployed, keys),
@@ -39,6 +45,34 @@ pub(crate) async fn restart(
         Some(change) if flow.confirm("Restart this?") => execute(connections, &change, limit).await,
         _ => Ok(false),
     }
+}
+
+/// The same for a stop or a start. The swarm learns of it too, in case the node is lost.
+pub(crate) async fn switch(
+    flow: &Workflow<'_>,
+    (manager, swarm): (&Manager, &SwarmSnapshot),
+    selection: &Selection<'_>,
+    wish: Wish,
+    limit: Duration,
+) -> Result<bool, Failure> {
+    let connections = flow.connections();
+    let Selected { on_node, deployed, keys } = selection.read(connections).await?;
+    let change = ProjectChange::switch(selection.node, &on_node, &deployed, keys, wish);
+    let decision = decide(connections, &change, &on_node, swarm);
+    flow.run.show_stack(&decision.plan().shown);
+    if change.shown.is_empty() {
+        return Ok(true);
+    }
+    let Some(change) = decision.allowed() else { return Ok(false) };
+    if !flow.confirm(DO_THIS) {
+        return Ok(false);
+    }
+    if let Work::Stop(next, _) | Work::Start(next, _) = &change.work {
+        for member in compose::members(selection.name, swarm) {
+            manager.label_project(member, selection.name, Some(Note::of(next).label())).await?;
+        }
+    }
+    execute(connections, &change, limit).await
 }
 
 /// One plan for each node on which skep has deployed this project.

@@ -49,6 +49,8 @@ impl<'a> Planner<'a> {
     pub(crate) async fn plan(&self, resolve: Resolve, options: &Options) -> Result<Judged, Failure> {
         let mut document = Document::of(&self.read.0, &self.inventory.files);
         document.memory_mut().compose_file = Some(local::compose_file(self.named, self.inventory));
+        let stopped = self.target.connections.run.arriving.get(&self.named.name);
+        document.memory_mut().stopped = stopped.cloned().unwrap_or_default();
         let local = &self.local_files(&document);
         let mut found = Box::pin(self.target.read(&document, local)).await?;
         if let Some(last) = &mut found.on_node.last {

@@ -117,7 +117,9 @@ impl Target<'_> {
         let Found { ref on_node, elsewhere, data } = found;
         let inventory = connections.run.inventory;
         let also_on = elsewhere.keys().cloned().collect();
-        let winners = &connections.run.common.winners;
+        let winners = &mut connections.run.common.winners.clone();
+        // The backups have the files that have run.
+        winners.keep.extend(connections.run.arriving.contains_key(self.name).then(|| "/".into()));
         let change = Deployment {
             wanted: document,
             node,

@@ -11,6 +11,8 @@ use skep_base::words::shell_word;
 use skep_event::Event;
 use skep_gate::Allowed;
 use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE, Work};
+use skep_stack::compose::Document;
+use skep_stack::on_purpose;
 use skep_stack::project::{Remembers, earlier, parts};
 
 use super::watch::Launch;
@@ -68,19 +70,43 @@ impl<'a> ProjectExecutor<'a> {
                     Launch { document: deployed, file: CURRENT, started: keys, awaited: keys, fresh: keys };
                 self.watch(&launch, stop).await?.into_result()
             }
-            Work::Remove => self.remove().await.map(|()| true),
+            Work::Stop(next, keys) => {
+                self.compose.save_version(CURRENT, next).await?;
+                self.set_restart_policies(next, keys, "unless-stopped").await?;
+                self.reported(on_purpose::STOPPED, self.compose.stop(keys)).await.map(|()| true)
+            }
+            Work::Start(next, keys) => {
+                self.set_restart_policies(next, keys, "always").await?;
+                let launch =
+                    Launch { document: next, file: CURRENT, started: keys, awaited: keys, fresh: keys };
+                self.watch(&launch, self.compose.save_version(CURRENT, next)).await?.into_result()
+            }
+            Work::Remove => self.reported("removed", self.compose.remove()).await.map(|()| true),
         }
     }
 
-    async fn remove(&self) -> Result<(), Fault> {
+    /// With `restart: always`, the engine would start a stopped container at the next boot.
+    async fn set_restart_policies(
+        &self,
+        version: &Document,
+        keys: &[String],
+        policy: &str,
+    ) -> Result<(), Fault> {
+        let mut keys = keys.to_vec();
+        keys.retain(|key| version.service(key).is_some_and(parts::always_restarts));
+        self.compose.for_services(&format!("set_restart_policy {policy}"), &keys).await
+    }
+
+    /// Does the work for all services of the plan, and reports `how` they are then.
+    async fn reported(&self, how: &str, work: impl Future<Output = Result<(), Fault>>) -> Result<(), Fault> {
         let begun = Instant::now();
         let services = || self.change.shown.services.iter().map(|service| service.name.clone());
         services().for_each(|service| (self.waiting.sink)(Event::ServiceStarted { service }));
-        self.compose.remove().await?;
+        work.await?;
         for service in services() {
             (self.waiting.sink)(Event::ServiceDone {
                 service,
-                how: "removed".to_owned(),
+                how: how.to_owned(),
                 ms: millis(begun.elapsed()),
             });
         }
@@ -269,7 +295,9 @@ impl<'a> ProjectExecutor<'a> {
             compose.publish(home, last, &old).await?;
             compose.make(home, CURRENT, &old, &heirs).await
         };
-        let launch = Launch { document: last, file: CURRENT, started: &old, awaited: &old, fresh: &old };
+        let started =
+            &Vec::from_iter(old.iter().filter(|key| !last.memory().stopped.contains(*key)).cloned());
+        let launch = Launch { document: last, file: CURRENT, started, awaited: started, fresh: started };
         let outcome = self.watch(&launch, change).await?;
         compose.finish(last, rollout.previous.as_ref()).await?;
         outcome.fault.map_or(Ok(outcome.failed), Err)

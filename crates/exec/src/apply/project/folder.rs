@@ -103,10 +103,7 @@ pub async fn carry(
                 to.node(),
                 small_size(*bytes)
             ));
-            let [pack, unpack] = [Request::Pack, Request::Unpack].map(|request| line(&request(name.clone())));
-            let (sent, printed) = from.pipe_agents(to, COMMAND, [&pack, &unpack]).await?;
-            // If the receiver gives up, the sender only sees a broken pipe.
-            answer::<()>(to, &printed).and(sent)?;
+            copy_beside((from, name), (to, name)).await?;
         }
         for Moved { name, labels, .. } in &data.moved {
             ask::<()>(to, &Request::Arrive(name.clone(), labels.clone())).await?;
@@ -122,6 +119,18 @@ pub async fn carry(
         format!("its data have not arrived ({fault}), and it {state} on {}", from.node()),
     )
     .help(format!("run `skep up` again, or first set its `compose_on` back to {}", from.node())))
+}
+
+/// Copies a volume or folder beside one of another node. [`Request::Arrive`] puts it in its place.
+pub async fn copy_beside(
+    (from, old): (&HostSession, &str),
+    (to, new): (&HostSession, &str),
+) -> Result<(), Fault> {
+    let pack = line(&Request::Pack(old.to_owned()));
+    let unpack = line(&Request::Unpack(new.to_owned()));
+    let (sent, printed) = from.pipe_agents(to, COMMAND, [&pack, &unpack]).await?;
+    // If the receiver gives up, the sender only sees a broken pipe.
+    answer::<()>(to, &printed).and(sent)
 }
 
 /// Lets the labels of moved volumes follow them.

@@ -81,11 +81,21 @@ containers() {
     docker ps -aq -f "label=com.docker.compose.project=$project" -f label=com.docker.compose.oneoff=False "$@"
 }
 
-stop_services() {
+of_services() {
     shift
     for service; do
         containers -f "label=com.docker.compose.service=$service"
-    done | xargs -r docker stop
+    done
+}
+
+stop_services() {
+    of_services "$@" | xargs -r docker stop
+}
+
+set_restart_policy() {
+    policy=$1
+    shift
+    of_services "$@" | xargs -r docker update --restart "$policy"
 }
 
 remove_services() {

@@ -35,15 +35,18 @@ pub(super) async fn of_node_that_is_down(
     node: &Node,
     target: Target,
     options: &skep_ssh::Options,
-    is_down: impl Fn() -> bool,
+    limit: impl Fn() -> Option<Duration>,
 ) -> ConnectError {
     let is_patient = !options.retry_for.is_zero() || target.connect_timeout > Some(options.connect_timeout);
-    while !is_down() {
-        sleep(POLL).await;
-    }
-    if is_patient || !is_silent_at(node, &target, SILENCE).await {
+    let after = loop {
+        match limit() {
+            Some(limit) => break limit,
+            None => sleep(POLL).await,
+        }
+    };
+    if is_patient || !is_silent_at(node, &target, after).await {
         return std::future::pending().await;
     }
-    let cause = Unreachable::Timeout { doing: "the connection attempt", after: SILENCE };
+    let cause = Unreachable::Timeout { doing: "the connection attempt", after };
     ConnectError { target: Box::new(target), cause: Box::new(ConnectFailure::Unreachable(cause)) }
 }

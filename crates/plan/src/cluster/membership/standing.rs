@@ -80,10 +80,14 @@ pub(super) fn hidden(facts: &Facts) -> Option<Unknown> {
 /// Otherwise, returns `standing`.
 pub(super) fn cut_off(files: &OnDisk, standing: NodeStanding, ours: Option<&OurSwarm>) -> NodeStanding {
     let Some(roster) = ours.filter(|roster| roster.cluster.id == files.swarm) else { return standing };
-    use NodeStanding::{Error, Foreign, Pending, Unplaced};
-    let runs = matches!(standing, Pending | Foreign { .. } | Unplaced { .. } | Error { .. });
+    use NodeStanding::{Error, Foreign, Locked, Pending, Unplaced};
+    // With their key, managers that were given up would elect a leader of their own.
+    let is_given_up =
+        standing == Locked && roster.nodes.iter().all(|node| node.id != files.node_id || !is_manager(node));
+    let runs = is_given_up || matches!(standing, Pending | Foreign { .. } | Unplaced { .. } | Error { .. });
     let why = match &standing {
         _ if roster.nodes.iter().all(|node| node.id != files.node_id) => CutOff::Removed,
+        _ if is_given_up => CutOff::Broken { cause: "the swarm has gone on without this manager".to_owned() },
         _ if files.expired => CutOff::Expired,
         Error { cause } if cause.is_empty() => {
             CutOff::Broken { cause: "the engine gives no reason".to_owned() }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skep_base::words::needed;
+use skep_base::words::{count, needed};
 use skep_inventory::model::NodeName;
 
 use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown, is_manager};
@@ -285,6 +285,20 @@ pub(super) fn none_to_lose(managers: Managers) -> Option<Finding> {
         format!("{reachable} of {total} managers answer: if one more is lost, the swarm cannot be changed");
     let help = "bring back the managers that are off, or give their role to other nodes";
     (total > 2 && managers.decide() && managers.spare() == 0).then(|| Finding::new(&[], message, help))
+}
+
+/// Warns if the swarm can lose fewer managers after a plan.
+pub(super) fn fewer_to_lose(before: Managers, after: Managers) -> Option<Finding> {
+    let then = match after.spare() {
+        spare if spare >= before.spare() => return None,
+        0 => "of none".to_owned(),
+        spare => format!("only of {spare}"),
+    };
+    let message = format!(
+        "the swarm survives the loss of {} now, but {then} afterwards",
+        count(before.spare(), "manager")
+    );
+    Some(Finding::new(&[], message, "keep more nodes as managers if you do not want that"))
 }
 
 impl Managers {

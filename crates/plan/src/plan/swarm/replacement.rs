@@ -37,6 +37,6 @@ fn only_manager(view: &ClusterView<'_>, Node { name, address, .. }: &Node) -> Op
     let mut own = membership.addresses.get(name).into_iter().flatten().chain([address]);
     let message = format!("{name} is the only manager, and its workers look for it at {old}");
     let help = "if it is on, first make two more nodes managers with `skep node promote`; if it is lost, give the new \
-                machine that address, and run `skep swarm restore FILE`";
+                machine that address, and run `skep swarm restore FILE`, or go on without it: `skep node lost`";
     own.all(|own| own != old).then(|| Finding::of(name, message, help))
 }

@@ -230,19 +230,7 @@ impl<'a> Planner<'a> {
         self.demote();
         self.remove_outsiders(roster, true);
         self.restart_unheard();
-        let (now, then) = (before.spare(), self.managers.spare());
-        if then < now {
-            let message = format!(
-                "the swarm survives the loss of {} now, but {} afterwards",
-                skep_base::words::count(now, "manager"),
-                if then == 0 { "of none".to_owned() } else { format!("only of {then}") }
-            );
-            self.plan.warnings.push(Finding::new(
-                &[],
-                message,
-                "keep more nodes as managers if you do not want that",
-            ));
-        }
+        self.plan.warnings.extend(refusal::fewer_to_lose(before, self.managers));
         self.report_even();
         self.plan.labels = self.labels();
     }

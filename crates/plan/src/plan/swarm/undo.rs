@@ -107,6 +107,9 @@ impl<'a> SwarmUndo<'a> {
                 false => plan.refusals.push(finding),
             }
         }
+        if total % 2 == 1 {
+            plan.warn(super::refusal::fewer_to_lose(self.membership.managers(), self.managers));
+        }
         plan.refusals.extend(self.refusals);
         plan.report(self.findings);
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use console::measure_text_width;
 use skep_base::words::count;
-use skep_event::part::Part;
+use skep_event::part::{Intention, Part};
 use skep_inventory::model::NodeName;
 use skep_plan::plan::{CONTROLLER, Plan, Step};
 use skep_stack::plan::StackPlan;
@@ -38,7 +38,11 @@ pub(super) fn verdict(parts: &[Part], nodes: &Nodes, surface: &Surface) -> Strin
         lines.push(stack::verdict(only));
     } else if !changing.is_empty() {
         lines.push(format!("Plan for {}: {}.", count(changing.len(), "stack"), stack::counts(&changing)));
-    } else if lines.is_empty() {
+    } else if lines.is_empty()
+        && !parts
+            .iter()
+            .any(|part| matches!(part, Part::Intended(Intention { phases, .. }) if !phases.is_empty()))
+    {
         lines.extend((!hosts.is_empty()).then(|| nothing_to_do(nodes, surface)));
         lines.extend(unchanged(&stacks, surface));
     }

@@ -1,0 +1,169 @@
+//! Lets go of a share that has another server now: stops the containers that use it, and unmounts it.
+//!
+//! A container keeps its mount until it ends. If the old server is dead, it cannot end while the kernel tries to write its
+//! files, and only a forced unmount ends those tries.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use skep_docker::{Container, ContainerMount};
+use skep_wait::Wait;
+
+use crate::host::mounts::{self, Row};
+use crate::host::platform::ONLY_METADATA;
+use crate::host::{Fault, Host, at_once, http, systemd};
+use crate::resource::mount::unit_name;
+use crate::streams::Streams;
+
+/// The input is an [`OldShare`], and the output an [`Answer`].
+pub const COMMAND: &str = "release";
+
+const STOP_LIMIT: Duration = Duration::from_secs(300);
+
+/// The names of the stopped containers that are not tasks, each with its Compose project.
+pub type Answer = Result<Vec<(String, Option<String>)>, Fault>;
+
+/// A share as this node has it from its old server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OldShare {
+    /// The mount point in the inventory.
+    pub at: Option<PathBuf>,
+    /// The addresses under which volumes may name the old server.
+    pub addresses: Vec<String>,
+    /// The path that they ask it for.
+    pub remote: PathBuf,
+    /// Whether the old server can still take the last writes.
+    pub answers: bool,
+}
+
+pub(super) fn run() -> io::Result<()> {
+    let mut streams = Streams::take()?;
+    streams.hello()?;
+    let share: OldShare = serde_json::from_slice(io::read_to_string(streams.input)?.as_bytes())?;
+    streams.output.write_all(&serde_json::to_vec(&share.release(&Host::real()))?)
+}
+
+impl OldShare {
+    fn release(&self, host: &Host) -> Answer {
+        let points = Vec::from_iter(
+            mounts::table(host).into_iter().filter(|row| self.is(row, host)).map(|row| row.at),
+        );
+        let mut stopped = Vec::new();
+        if !self.answers {
+            stopped = while_forcing(host, &points, || stop_users(host, &points, "stop?t=1"))?;
+        }
+        self.detach(host, &points)?;
+        stopped.extend(stop_users(host, &points, "stop")?);
+        Ok(stopped)
+    }
+
+    fn is(&self, row: &Row, host: &Host) -> bool {
+        if Some(&row.at) == self.at.as_ref() {
+            return host.path(unit_file(&row.at)).exists();
+        }
+        let address = row.info.options.iter().find_map(|option| option.strip_prefix("addr="));
+        let is_below = row
+            .info
+            .source
+            .rsplit_once(':')
+            .is_some_and(|(_, path)| Path::new(path).starts_with(&self.remote));
+        is_below
+            && row.at.ends_with("_data")
+            && self.addresses.iter().any(|own| Some(own.as_str()) == address)
+    }
+
+    /// Without its mount point, no task starts. With the unit of a dead server, each start of the engine would wait for it.
+    fn detach(&self, host: &Host, points: &[PathBuf]) -> Result<(), Fault> {
+        let Some(at) = self.at.as_ref().filter(|at| host.path(unit_file(at)).exists()) else { return Ok(()) };
+        if points.contains(at) {
+            unmount(host, "--lazy", at)?;
+        }
+        if !self.answers {
+            systemd::set_enabled_before_reload(host, &unit_name(at), false)?;
+            host.remove_file(unit_file(at))?;
+            systemd::daemon_reload(host)?;
+        }
+        // If it has files, the next mount reports them.
+        let _ = fs::remove_dir(host.path(at));
+        Ok(())
+    }
+}
+
+fn unit_file(at: &Path) -> PathBuf {
+    Path::new(systemd::UNITS).join(unit_name(at))
+}
+
+fn unmount(host: &Host, how: &str, at: &Path) -> Result<(), Fault> {
+    host.run("umount", &[how, "--no-canonicalize", "--internal-only", "--", &at.to_string_lossy()]).map(drop)
+}
+
+/// Lets all requests to these mounts fail during `work`.
+fn while_forcing(host: &Host, points: &[PathBuf], work: impl FnOnce() -> Answer + Send) -> Answer {
+    // An open mount is busy, so each forced unmount ends its requests and leaves it in its place.
+    let open = |at: &PathBuf| {
+        File::options()
+            .read(true)
+            .custom_flags(ONLY_METADATA.bits())
+            .open(at)
+            .map_err(|error| Fault::new(at.display(), error))
+    };
+    let held = points.iter().map(open).collect::<Result<Vec<_>, _>>()?;
+    let done = thread::scope(|scope| {
+        let worker = scope.spawn(work);
+        let wait = Wait::new("the containers to stop", STOP_LIMIT);
+        loop {
+            points.iter().for_each(|at| drop(unmount(host, "--force", at)));
+            if worker.is_finished() || !wait.goes_on_blocking() {
+                return worker.join().expect("stopping containers does not panic");
+            }
+        }
+    });
+    // Whoever closes a mount last waits for the server for minutes.
+    for mount in held {
+        let holder =
+            Command::new("sleep").arg("60").stdin(mount).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+        holder.map_err(|error| Fault::new("sleep", error))?;
+    }
+    done
+}
+
+fn stop_users(host: &Host, points: &[PathBuf], verb: &str) -> Answer {
+    if points.is_empty() || !systemd::has_processes(host, "docker.service") {
+        return Ok(Vec::new());
+    }
+    let socket = &host.path(http::SOCKET);
+    let listed =
+        http::get(socket, "/containers/json", STOP_LIMIT).map_err(|cause| Fault::new("the engine", cause))?;
+    let uses =
+        |container: &Container| container.mounts().any(|mount| points.iter().any(|at| is_from(mount, at)));
+    let users = Vec::from_iter(Container::all(&listed).filter(uses));
+    let stop = |user: &Container| {
+        http::send(socket, &format!("POST /containers/{}/{verb}", user.id()), "", STOP_LIMIT)
+    };
+    let failure = at_once(&users, stop).into_iter().find_map(Result::err);
+    // One may have ended by itself meanwhile.
+    if let Some(cause) = failure {
+        let left = http::get(socket, "/containers/json", STOP_LIMIT)
+            .map_err(|cause| Fault::new("the engine", cause))?;
+        if let Some(user) = Container::all(&left).find(|one| users.iter().any(|user| user.id() == one.id())) {
+            return Err(
+                Fault::new(user.name(), cause).help("reboot its node, and run the same command again")
+            );
+        }
+    }
+    let named = |user: &Container| {
+        (user.name().to_owned(), user.place_in_compose().map(|(project, _)| project.to_owned()))
+    };
+    Ok(users.iter().filter(|user| user.service().is_none()).map(named).collect())
+}
+
+fn is_from(mount: ContainerMount<'_>, at: &Path) -> bool {
+    mount.volume().is_some_and(|name| at.ends_with(Path::new(name).join("_data")))
+        || mount.source().is_some_and(|source| Path::new(source).starts_with(at))
+}

@@ -1,0 +1,103 @@
+//! Nodes that are off on purpose. They are drained, and have a label until `skep node activate`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_docker::AWAY;
+use skep_inventory::model::NodeName;
+use skep_inventory::sharing;
+
+use crate::cluster::floating::{self, holders, sockets};
+use crate::cluster::membership::is_manager;
+use crate::cluster::quorum::quorum;
+use crate::cluster::{ClusterView, Finding, Host, join, labelled_name};
+use crate::plan::swarm::SwarmAction;
+use crate::plan::swarm::removal::availability;
+use crate::plan::{PhaseName, Plan, Step};
+
+/// Whether a member with this availability and these labels is away.
+pub fn is_away(availability: &str, labels: &BTreeMap<String, String>) -> bool {
+    availability == "drain" && labels.contains_key(AWAY)
+}
+
+/// The nodes that are away, if this host is a manager.
+pub fn known_to(host: &Host) -> impl Iterator<Item = NodeName> {
+    let cluster = host.engine().and_then(|engine| engine.swarm.cluster.as_ref());
+    let records = cluster.into_iter().flat_map(|cluster| cluster.nodes.iter().flatten());
+    records
+        .filter(|record| is_away(&record.availability, &record.labels))
+        .filter_map(labelled_name)
+        .cloned()
+        .map(NodeName)
+}
+
+/// The nodes that are away, and do not answer.
+pub fn off(view: &ClusterView<'_>) -> BTreeSet<NodeName> {
+    view.hosts.values().flat_map(known_to).filter(|node| !view.hosts.contains_key(node)).collect()
+}
+
+/// The plan of `skep node away`.
+pub fn leave(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
+    if let Some(refusal) = costs_quorum(view, nodes) {
+        return Plan::refused(vec![refusal]);
+    }
+    let mut plan = with_label(view, nodes, "drain", Some("true"));
+    for share in nodes.iter().flat_map(|node| sharing::served(view.inventory, node)) {
+        let message = format!("what uses the share {} hangs while {} is off", share.name, share.server);
+        plan.warn([Finding::warning(message)
+            .remedy("first stop that with `skep stack stop`, or give the share another `server`")]);
+    }
+    plan
+}
+
+/// The plan of `skep node activate`.
+pub fn activate(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
+    with_label(view, nodes, "active", None)
+}
+
+/// The findings about floating addresses, without those that no node holds because their service `rests`.
+pub fn floating_findings(
+    view: &ClusterView<'_>,
+    awaits_deployment: &dyn Fn(u16) -> bool,
+    rests: impl Fn(u16) -> bool,
+) -> Vec<Finding> {
+    let holders = holders(view);
+    let mut needed = sockets(view);
+    needed.retain(|socket| !holders[socket.ip()].is_empty() || !rests(socket.port()));
+    floating::findings_of(view, needed, awaits_deployment)
+}
+
+fn with_label(view: &ClusterView<'_>, nodes: &[NodeName], wanted: &str, value: Option<&str>) -> Plan {
+    let mut plan = availability(view, nodes, wanted);
+    let (Some(via), []) = (view.manager(), &plan.refusals[..]) else { return plan };
+    let records = nodes.iter().filter_map(|node| Some((node, view.membership().named(node)?)));
+    let steps = records.filter(|(_, record)| record.labels.contains_key(AWAY) != value.is_some()).map(
+        |(node, record)| {
+            let labels = BTreeMap::from_iter(value.map(|value| (AWAY.to_owned(), value.to_owned())));
+            let remove = BTreeSet::from_iter(value.is_none().then(|| AWAY.to_owned()));
+            let on = if view.hosts.contains_key(node) { node } else { &via };
+            Step::swarm(on, SwarmAction::Label { node_id: Some(record.id.clone()), labels, remove })
+        },
+    );
+    plan.phases.extend(Plan::of(PhaseName::Labels, steps.collect()).phases);
+    plan
+}
+
+fn costs_quorum(view: &ClusterView<'_>, nodes: &[NodeName]) -> Option<Finding> {
+    let membership = view.membership();
+    let leaving = Vec::from_iter(
+        nodes.iter().filter_map(|node| membership.named(node)).filter(|record| is_manager(record)),
+    );
+    let others = membership
+        .records()
+        .filter(|record| !leaving.contains(record) && !is_away(&record.availability, &record.labels));
+    let staying = others.filter(|record| membership.answers(record)).count();
+    if leaving.is_empty() || staying >= quorum(membership.managers().total) {
+        return None;
+    }
+    let message = format!("without {}, the swarm has too few managers", join(nodes));
+    Some(Finding::new(
+        nodes,
+        message,
+        "first give that role to other nodes; `skep shutdown` switches all nodes off",
+    ))
+}

@@ -1,0 +1,210 @@
+//! `skep node lost`: gives all work of lost nodes to the others.
+//!
+//! A first run has the old inventory. It asks, stops what the nodes still do, and gives the swarm a leader. Then the inventory is
+//! written, and the stages do the rest. They need only the names of the lost nodes, so the same command carries on after a kill.
+
+mod certainty;
+mod last_copy;
+mod outline;
+mod rescue;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use skep_base::words::typed_word;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::sharing;
+use skep_plan::cluster::{Finding, join};
+use skep_plan::former::Machine;
+use skep_plan::loss::Succession;
+use skep_plan::plan::Plan;
+use skep_plan::plan::backup::has_target;
+use skep_plan::plan::swarm::old_inventory;
+use skep_stack::compose::Note;
+use skep_stack::project::health::stopped;
+use skep_view::report::Cue;
+use skep_volumes::{Catalog, Repositories, estate};
+
+use self::outline::Outline;
+use self::rescue::Rescue;
+use crate::run::console::candidates;
+use crate::run::driver::{self, Goal, Request};
+use crate::run::exit::Halt;
+use crate::run::failure::Failure;
+use crate::run::inputs::{WholeInventory, choices, known_nodes, other_version};
+use crate::run::inventory_change::{InventoryChange, push_advice};
+use crate::run::nodes::{former, history};
+use crate::run::options::Common;
+use crate::run::stack::served;
+use crate::run::stages::lost_nodes::Loss;
+use crate::run::volume::catalog;
+use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::{Run, exit};
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// The nodes
+    #[arg(required = true, value_name = "NODE", add = ArgValueCandidates::new(candidates::nodes))]
+    nodes: Vec<NodeName>,
+    /// The node that gets their projects and shares [default: the one that has their backups]
+    #[arg(long, value_name = "NODE", add = ArgValueCandidates::new(candidates::nodes))]
+    to: Option<NodeName>,
+    /// If no manager is left: the backup of the swarm [default: the newest one that skep knows]
+    #[arg(long, value_name = "FILE")]
+    backup: Option<PathBuf>,
+    /// The file with the private key, if that backup is encrypted for a key
+    #[arg(long, short = 'k', value_name = "FILE")]
+    identity: Option<PathBuf>,
+    /// If no manager is left: make a new swarm from the inventory, although there is a backup
+    #[arg(long, conflicts_with_all = ["backup", "identity"])]
+    new_swarm: bool,
+}
+
+impl Arguments {
+    /// What the user has typed after the command.
+    fn words(&self) -> Vec<String> {
+        let path = |option, path: &Option<PathBuf>| {
+            Some(format!("{option} {}", typed_word(path.as_ref()?.to_str()?)))
+        };
+        let options = [
+            self.to.as_ref().map(|node| format!("--to {node}")),
+            path("--backup", &self.backup),
+            path("--identity", &self.identity),
+            self.new_swarm.then(|| "--new-swarm".to_owned()),
+        ];
+        self.nodes.iter().map(ToString::to_string).chain(options.into_iter().flatten()).collect()
+    }
+}
+
+pub(crate) async fn run(common: &Common, arguments: &Arguments) -> Result<u8, Failure> {
+    // Nodes that do not answer on such a day are off, and not booting.
+    let common = &Common { wait: common.wait.or(Some(Duration::ZERO)), ..common.with_one_plan() };
+    let mut inventory = WholeInventory::load(common).await?;
+    let (listed, mut gone): (Vec<_>, Vec<_>) =
+        arguments.nodes.iter().cloned().partition(|node| inventory.node(node).is_some());
+    gone.retain(|node| !history::has_had(&common.inventory, node));
+    gone.extend(arguments.to.clone());
+    known_nodes(&inventory, &gone, |unknown| format!("the inventory has no node `{unknown}`"))?;
+
+    let mut loss = Loss { nodes: arguments.nodes.clone(), words: arguments.words(), ..Loss::default() };
+    if !listed.is_empty() {
+        let run =
+            Run::begin(common, &inventory, choices(common, &Default::default()), Loss::command(), true)?;
+        let mut flow = Workflow::open(Run { words: loss.words.clone(), lost: listed, ..run }, true).await?;
+        let after = match Box::pin(give_up(&mut flow, arguments, &mut loss)).await {
+            Ok(Some(after)) => after,
+            Ok(None) => return Ok(flow.end().await),
+            Err(failure) => {
+                flow.connections().leave().await;
+                return Err(failure);
+            }
+        };
+        common.cue(Cue::Continues);
+        flow.finish(exit::OK);
+        flow.connections().leave().await;
+        drop(flow);
+        inventory = inventory.replaced_by(after);
+    }
+    let request = Request { loss, ..Request::of(&inventory, choices(common, &Default::default())) };
+    let code = Box::pin(driver::run(common, request, Goal::Apply)).await?;
+    common.printer().note(push_advice(&inventory).unwrap_or_default());
+    Ok(code)
+}
+
+/// The first run. Returns the new inventory, unless the run has halted or a step has failed.
+async fn give_up(
+    flow: &mut Workflow<'_>,
+    arguments: &Arguments,
+    loss: &mut Loss,
+) -> Result<Option<Inventory>, Failure> {
+    let common = flow.run.common;
+    let before = flow.run.inventory;
+    let lost = &flow.run.lost.clone();
+    Box::pin(certainty::reach(flow)).await?;
+    served::refuse_old_checkout(flow).await;
+    if !flow.is_well() {
+        return Ok(None);
+    }
+    let (catalog, _) = Box::pin(catalog::of_best_target(flow.connections(), |it| {
+        lost.iter().all(|node| it.states.contains_key(node))
+    }))
+    .await;
+    let succession = match check(flow, &catalog)
+        .and_then(|()| Succession::of(&flow.view(), &catalog.swarm, lost, arguments.to.as_ref()))
+    {
+        Ok(succession) => succession,
+        Err(refusal) => {
+            flow.show(&Plan::refused(vec![refusal]));
+            return Ok(None);
+        }
+    };
+    let edit = InventoryChange::during(&flow.run, |path, text| succession.edit(before, path, text))?;
+    let after = other_version(common, edit.inventory.clone(), before).await?;
+    let Some(rescue) = Box::pin(Rescue::choose(flow, arguments, &catalog, &succession)).await? else {
+        return Ok(None);
+    };
+    let outline = Outline {
+        connections: flow.connections(),
+        catalog: &catalog,
+        succession: &succession,
+        rescue: &rescue,
+        edit: &edit,
+        after: &after,
+    };
+    let plan = Box::pin(outline.foresee()).await;
+    flow.show(&plan);
+    if flow.halt.is_some() || !flow.confirm(DO_THIS) {
+        flow.halt.get_or_insert(Halt::Declined);
+        return Ok(None);
+    }
+
+    loss.heirs.clone_from(&succession.heirs);
+    loss.machines = flow
+        .run
+        .nodes(|node| lost.contains(node))
+        .iter()
+        .map(|node| Machine::of(&flow.view(), node, jiff::Timestamp::now()))
+        .collect();
+    let projects = catalog.swarm.members.iter().flat_map(Note::on_member);
+    loss.stopped = projects.map(|note| (note.name.clone(), stopped(&note).cloned().collect())).collect();
+    Box::pin(last_copy::save_and_stop(flow, &succession)).await;
+    Box::pin(rescue.carry_out(flow, &succession)).await?;
+    if !flow.is_well() {
+        return Ok(None);
+    }
+    former::remember(flow.connections(), &loss.machines).await;
+    edit.write()?;
+    flow.run.note(&format!("removed {} from {}", join(lost), common.inventory.display()));
+    Ok(Some(after))
+}
+
+/// Fails if data that still exist would not come along.
+fn check(flow: &Workflow<'_>, catalog: &Catalog) -> Result<(), Finding> {
+    let lost = &flow.run.lost;
+    if let Some(doubt) = old_inventory::doubt(&flow.view()) {
+        return Err(doubt);
+    }
+    if flow.view().manager().is_some() && catalog.swarm.members.is_empty() {
+        return Err(Finding::new(
+            &[],
+            "skep cannot read the services",
+            "run this again when `skep status` shows them",
+        ));
+    }
+    last_copy::check(&flow.view(), lost)?;
+    let inventory = flow.run.inventory;
+    let targets = || inventory.backup.iter().flat_map(|backup| backup.targets());
+    let mut shares = lost.iter().flat_map(|node| sharing::served(inventory, node));
+    let is_target_lost = estate::are_backups_lost(catalog, lost)
+        || shares.any(|share| targets().any(|(to, _)| has_target(share, to)));
+    match (&catalog.repositories, lost.iter().find(|node| !catalog.states.contains_key(node))) {
+        (Repositories::Failed(fault), Some(node)) if !is_target_lost => Err(Finding::new(
+            &[],
+            format!("the backups of {node} cannot be read: {fault}"),
+            "switch on what keeps them; if that is a node which is lost too, name it as well",
+        )),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,94 @@
+//! Lets the swarm remember the machines that were given up, and looks whether one is on again.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use skep_agent::host::Fault;
+use skep_event::Command;
+use skep_exec::apply;
+use skep_exec::fleet::{self, HostSession, Missed};
+use skep_inventory::model::Node;
+use skep_plan::cluster::{Finding, Host, Obstacle, membership};
+use skep_plan::former::{LABEL, Machine, Machines};
+
+use super::connections::Connections;
+use super::read_hosts::GLANCE;
+use crate::run::{Fleet, Run};
+
+/// Does nothing while the swarm has no leader.
+pub(crate) async fn remember(connections: Connections<'_>, machines: &[Machine]) {
+    change(connections, |known| {
+        known.retain(|old| machines.iter().all(|new| new.address != old.address));
+        known.extend_from_slice(machines);
+    })
+    .await;
+}
+
+/// The same for the old machine of `skep node replace`.
+pub(crate) async fn remember_replaced(connections: Connections<'_>) {
+    let run = connections.run;
+    let Some(before) = run.before else { return };
+    if run.command == Command::NodeReplace {
+        let replaced = before
+            .nodes
+            .iter()
+            .filter(|old| run.inventory.nodes.iter().all(|new| new.address != old.address));
+        remember(
+            connections,
+            &Vec::from_iter(replaced.map(|node| Machine::of(&connections.view(), node, Timestamp::now()))),
+        )
+        .await;
+    }
+}
+
+/// Sends no request if the list stays the same.
+pub(crate) async fn change(connections: Connections<'_>, edit: impl FnOnce(&mut Vec<Machine>)) {
+    let view = connections.view();
+    let mut known = Machines::of(&view);
+    let before = known.machines.clone();
+    edit(&mut known.machines);
+    if known.machines != before
+        && let Some(swarm) = membership::ours(&view)
+    {
+        let labelled = apply::label_swarm(&connections.fleet.sessions, &swarm, LABEL, &known.text()).await;
+        connections.run.unread.note("whether an old machine boots again", labelled);
+    }
+}
+
+/// What those machines do that are on again.
+pub(crate) async fn findings(run: &Run<'_>, fleet: &Fleet) -> Vec<Finding> {
+    let known = Machines::of(&run.view(fleet)).machines;
+    let watched = known.iter().filter(|machine| machine.is_watched(Timestamp::now()));
+    let look = async |machine: &Machine| match read(run, machine.as_node(run.inventory)).await? {
+        Ok(host) => machine.finding(&host),
+        Err(fault) => Some(machine.unread(&fault)),
+    };
+    join_all(watched.map(look)).await.into_iter().flatten().collect()
+}
+
+/// None if it is off. Another device may have its address by now, so a host with an unknown key counts as off too.
+async fn read(run: &Run<'_>, node: Node) -> Option<Result<Host, Fault>> {
+    if fleet::is_silent(&node, GLANCE).await {
+        return None;
+    }
+    let options = fleet::Options {
+        accept_new_host_keys: false,
+        ask: None,
+        ask_secret: None,
+        retry_for: Default::default(),
+        ..run.fleet_options()
+    };
+    let read = async |_: &Node, session: Result<HostSession, Missed>| match session {
+        Ok(session) => Some(survey(session).await),
+        Err(Missed { obstacle: None | Some(Obstacle::HostKey), .. }) => None,
+        Err(Missed { no_session, .. }) => Some(Err(no_session.into())),
+    };
+    fleet::connect_all(&[node], &options, Arc::new(|_| ()), read).await.ok()?.pop()?
+}
+
+async fn survey(session: HostSession) -> Result<Host, Fault> {
+    let fleet::Survey { facts, observed, clock_offset_ms, .. } = session.survey_usage(Vec::new()).await?;
+    session.finish().await;
+    Ok(Host { facts, observed, clock_offset_ms })
+}

@@ -1,0 +1,47 @@
+//! `skep stack stop` and `skep stack start`.
+
+use skep_base::words::list;
+use skep_event::Command;
+use skep_exec::apply::stack::change::StackExecutor;
+use skep_gate::{Origin, Wish};
+
+use crate::run::failure::Failure;
+use crate::run::inputs::load_without_files;
+use crate::run::options::Common;
+use crate::run::stack::compose::commands;
+use crate::run::stack::compose::select::Selection;
+use crate::run::stack::options::Services;
+use crate::run::stack::select;
+use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::{execute, exit, gate};
+
+pub(crate) async fn run(common: &Common, arguments: &Services, wish: Wish) -> Result<u8, Failure> {
+    let inventory = load_without_files(common)?;
+    let command = Command::Other(if wish == Wish::Stop { "stack stop" } else { "stack start" }.to_owned());
+    let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, command).await?;
+    if let Some(project) = Selection::of(&inventory, &arguments.stack, &arguments.services) {
+        let went_well =
+            Box::pin(commands::switch(&flow, (&manager, &swarm), &project, wish, arguments.timeout)).await?;
+        return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
+    }
+    let mut change = wish.plan(&select::services(&swarm, &arguments.stack, &arguments.services)?, &swarm);
+    if change.planned.work.is_empty() {
+        change.planned.shown.stack.clone_from(&arguments.stack);
+    }
+    let connections = flow.connections();
+    let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
+    let replace = async |executor: &StackExecutor<'_>| executor.replace(None).await;
+    let went_well = match flow.agree_on_services(DO_THIS, decision) {
+        Some(change) => {
+            execute::with_images(connections, &manager, &change, arguments.timeout, replace).await
+        }
+        None => false,
+    };
+    Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+}
+
+/// The failure of a restart if all its services are stopped.
+pub(super) fn is_stopped(services: &[String]) -> Failure {
+    Failure::failed(format!("you have stopped {}", list(services)))
+        .help(format!("run `skep stack start {}`", services.join(" ")))
+}

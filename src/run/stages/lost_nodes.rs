@@ -1,0 +1,146 @@
+//! The stages for nodes that `skep node lost` has taken out of the inventory. They do nothing in other runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_docker::Availability;
+use skep_event::Command;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::waits;
+use skep_plan::former::Machine;
+use skep_plan::loss::swarm;
+use skep_plan::plan::backup::{self, BackupAction};
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_stack::compose::Note;
+use skep_volumes::estate::{Estate, Needs};
+use skep_volumes::restore::{self, Restore};
+use skep_wait::Wait;
+
+use super::restoring;
+use crate::run::driver::{Agenda, Outcome};
+use crate::run::execute;
+use crate::run::nodes::{former, settle};
+use crate::run::volume::backups::Backups;
+use crate::run::volume::restore::{Selection, choose};
+use crate::run::volume::{self, catalog};
+use crate::run::workflow::{DO_THIS, Workflow};
+
+/// The lost nodes. A run that carries on after a kill knows only their names.
+#[derive(Default)]
+pub(crate) struct Loss {
+    pub(crate) nodes: Vec<NodeName>,
+    /// What the user has typed after the command.
+    pub(crate) words: Vec<String>,
+    pub(crate) heirs: BTreeMap<NodeName, NodeName>,
+    pub(crate) machines: Vec<Machine>,
+    /// The keys of the stopped services of each project.
+    pub(crate) stopped: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Loss {
+    pub(crate) fn command() -> Command {
+        Command::Other("node lost".to_owned())
+    }
+}
+
+/// Takes their records out of the swarm.
+pub(super) async fn forget(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
+    let lost = &agenda.loss.nodes;
+    let wait = Wait::new("the swarm to give up its lost members", waits::START);
+    settle::look_until(flow, wait, |flow| swarm::still_counted(&flow.view(), lost).is_empty()).await;
+    let plan = swarm::forget(&flow.view(), lost);
+    if plan.is_empty() {
+        return Outcome::Done;
+    }
+    let is_done = execute::whole(flow, plan).await;
+    flow.look_again().await;
+    Outcome::of(is_done)
+}
+
+/// Restores their volumes where these are needed. One that fails does not stop the others.
+pub(super) async fn restore_data(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outcome {
+    let Loss { nodes: lost, heirs, machines, .. } = &agenda.loss;
+    if lost.is_empty() {
+        return Outcome::Done;
+    }
+    former::remember(flow.connections(), machines).await;
+    let (catalog, target) = &catalog::of_best_target(flow.connections(), |it| {
+        lost.iter().all(|node| it.states.contains_key(node))
+    })
+    .await;
+    let mut members = catalog.swarm.members.clone();
+    if restoring::is_due(flow.connections()) {
+        members
+            .iter_mut()
+            .filter(|member| member.is_paused())
+            .for_each(|member| member.set_availability(Availability::Active));
+    }
+    let estate = Estate {
+        catalog,
+        needs: &agenda.stacks.needs(flow.run.inventory),
+        has_unread_services: false,
+        members,
+        lost,
+        heirs,
+    };
+    agenda.stacks.stop(&estate.held_back());
+    flow.run.arriving = arriving_projects(flow, &estate, &agenda.loss);
+
+    let wanted = &Restore::default();
+    let mut backups = Backups::new(flow.connections(), catalog, *target);
+    let (chosen, warnings) =
+        choose(&mut backups, catalog, estate.routes(), wanted, &Selection::default()).await;
+    let (mut plan, parts) = restore::plans(catalog, wanted, chosen);
+    plan.warn(warnings);
+    let mut went_well = plan.problems.is_empty();
+    flow.show(&plan);
+    if !flow.may_go_on(DO_THIS, plan.is_empty()) {
+        return Outcome::FAILED;
+    }
+    for part in parts {
+        let steps = part
+            .steps()
+            .map(|(_, step)| step.clone())
+            .filter(|step| !is_left_to_deployment(step, estate.needs));
+        let (first_backups, restore): (Vec<_>, _) = steps.partition(volume::is_first_backup);
+        if execute::part(flow, Plan::of(PhaseName::Backup, restore)).await {
+            agenda.first_backups.extend(first_backups);
+        } else {
+            went_well = false;
+        }
+    }
+    // A machine that boots again must add no backups.
+    let open = Vec::from_iter(lost.iter().filter(|node| catalog.states.contains_key(node)).cloned());
+    if !flow.accounts.is_empty() {
+        let closing = backup::removal(&flow.view(), &open);
+        went_well &= execute::part(flow, closing).await;
+        flow.look_again().await;
+    }
+    Outcome::of(went_well)
+}
+
+/// The projects that their nodes do not have yet, each with its services that must not start.
+fn arriving_projects(
+    flow: &Workflow<'_>,
+    estate: &Estate<'_>,
+    loss: &Loss,
+) -> BTreeMap<String, BTreeSet<String>> {
+    let mut arriving = BTreeMap::new();
+    for project in &estate.needs.projects {
+        let Some(host) = flow.fleet.hosts.get(&project.node) else { continue };
+        if Note::on_host(host).iter().all(|note| note.name != project.name) {
+            let stopped = if estate.missed_by(project).is_empty() {
+                loss.stopped.get(&project.name)
+            } else {
+                Some(&project.keys)
+            };
+            arriving.insert(project.name.clone(), stopped.cloned().unwrap_or_default());
+        }
+    }
+    arriving
+}
+
+/// A service may need its deployment before it can start, such as for the new server of a share.
+fn is_left_to_deployment(step: &Step, needs: &Needs) -> bool {
+    let Action::Backup(BackupAction::AwaitServices { services }) = &step.action else { return false };
+    services.iter().all(|name| needs.services.iter().any(|spec| spec.name() == name))
+}
