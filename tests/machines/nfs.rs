@@ -159,13 +159,16 @@ fn moves(bench: &Bench) {
         &format!("docker service create --quiet --detach --no-resolve-image --name reader {reader} box:1 /usr/bin/busybox sleep 99999"),
     );
     bench.settles_within(BOOT, "n2", "docker ps --quiet --filter name=reader | wc -l", "1");
-    write("n2", "/mnt/other", "/mnt/all");
+    write("n1", "/var/shared/next", "/mnt/all");
     let moved = bench.skep(&["up", "--yes"]).exits(1);
     moved
-        .prints("moves from n1 to n2, but its files stay in /var/shared/folder")
+        .prints("but its files stay in /var/shared/folder")
         .says("`reader` keeps the old mount of ")
         .says("docker service update --force reader");
     gone(bench, "reader");
+    up();
+    bench.on("n2", "echo x > /mnt/all/first");
+    write("n2", "/mnt/other", "/mnt/all");
     up();
     bench.on("n1", "echo x > /mnt/all/moved");
     assert_eq!(bench.on("n2", "stat -c %u /mnt/other/moved").trim(), "1000");
@@ -173,7 +176,7 @@ fn moves(bench: &Bench) {
     write("n1", "/mnt/all", "/mnt/all");
     up();
     bench.on("n2", "echo x > /mnt/all/back");
-    assert_eq!(bench.on("n1", "ls /mnt/all"), "back\n");
+    assert_eq!(bench.on("n1", "ls /mnt/all"), "back\nfirst\nmoved\n");
 
     bench.inventory(&NODES, "");
     up();

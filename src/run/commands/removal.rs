@@ -44,7 +44,7 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
         return Box::pin(by_address::purge(common, &inventory, word)).await;
     }
     known_nodes(&inventory, nodes, |unknown| format!("the inventory has no node `{unknown}`"))?;
-    let removal = Removal { nodes, remains };
+    let removal = Removal { nodes, remains, is_by_address: false };
     if inventory.nodes.iter().all(|node| nodes.contains(&node.name)) {
         return removal.end_swarm(common, &inventory).await;
     }
@@ -118,6 +118,7 @@ async fn let_others_follow<'a>(flow: &mut Workflow<'a>, limited: &'a Common, aft
 struct Removal<'a> {
     nodes: &'a [NodeName],
     remains: Remains,
+    is_by_address: bool,
 }
 
 impl Removal<'_> {
@@ -206,6 +207,9 @@ impl Removal<'_> {
             return;
         }
         flow.look_again().await;
+        if self.is_by_address {
+            by_address::spare_old_swarm(flow);
+        }
         let findings = leftovers(purge::plan(&flow.view(), self.nodes));
         if !findings.is_empty() {
             (flow.run.sink)(Event::Verified { findings: findings.clone() });

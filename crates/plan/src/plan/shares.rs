@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_that_moves_leaves_its_files() {
+    fn a_share_leaves_its_files_only_at_another_path() {
         let mounted = directory::Observed::Directory(directory::Present {
             mode: 0o775,
             uid: 1000,
@@ -309,7 +309,7 @@ mod tests {
             step.action.describe().title.starts_with("make directory /mnt/shared")
         };
         assert!(to_n2.steps().any(makes), "what is seen there is the old mount");
-        assert!(warned(&to_n2, "moves from n1 to n2, but its files stay in /srv/shared on n1"));
+        assert!(!warned(&to_n2, "its files stay"));
         // n2 unmounts the old share before it shares its own directory.
         assert_eq!(titles(&to_n2, "n2").first().map(String::as_str), Some("exports: unmount /mnt/shared"));
         let elsewhere = planned(Some(share("n1", "/srv/new", "/mnt/shared")), directory::Observed::Absent);

@@ -1,6 +1,7 @@
 //! `skep node rm ADDRESS --purge`: takes skep off a machine that has left the inventory.
 
 use jiff::Timestamp;
+use skep_agent::resource::{Key, Observed};
 use skep_event::Command;
 use skep_inventory::HostArg;
 use skep_inventory::model::{Inventory, Node, NodeName};
@@ -41,7 +42,11 @@ async fn purge_beside(home: &Workflow<'_>, word: &NodeName) -> Result<u8, Failur
     let Run { common, inventory, .. } = home.run;
     let machine = find(&home.view(), word)?;
     let own = of_one(inventory, machine.as_node(inventory));
-    let removal = Removal { nodes: std::slice::from_ref(&machine.name), remains: Remains::Foreign };
+    let removal = Removal {
+        nodes: std::slice::from_ref(&machine.name),
+        remains: Remains::Foreign,
+        is_by_address: true,
+    };
     let mut flow = removal.open(common, &own).await?;
     flow.run.words = vec![word.0.clone(), "--purge".to_owned()];
     let Some(host) = flow.fleet.hosts.get(&machine.name) else { return Ok(flow.end_for_all().await) };
@@ -51,6 +56,7 @@ async fn purge_beside(home: &Workflow<'_>, word: &NodeName) -> Result<u8, Failur
         leaving.phases.extend(set_aside(&flow.view(), |_| true).phases);
     }
     flow.run.ignores_tasks = true;
+    spare_old_swarm(&mut flow);
     // Its old `skep serve` must not take the nodes of the home for hosts that have left.
     let after = Inventory { nodes: inventory.nodes.clone(), ..own.clone() };
     let is_done = removal.carry_out(&mut flow, leaving, &after).await;
@@ -63,6 +69,15 @@ async fn purge_beside(home: &Workflow<'_>, word: &NodeName) -> Result<u8, Failur
             .note(&format!("skep has left {}; the data in volumes and shares stay there", machine.address));
     }
     Ok(code)
+}
+
+/// Keeps the state of the machine's swarm out of the purge. It may have the only copy of a secret.
+pub(super) fn spare_old_swarm(flow: &mut Workflow<'_>) {
+    for host in flow.fleet.hosts.values_mut() {
+        if let Some(Ok(Observed::Footprint(footprint))) = host.observed.get_mut(&Key::Footprint(())) {
+            footprint.files.retain(|path, _| !path.ends_with("swarm.skep-old"));
+        }
+    }
 }
 
 fn find(view: &ClusterView<'_>, word: &NodeName) -> Result<Machine, Failure> {
