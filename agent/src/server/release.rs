@@ -3,11 +3,10 @@
 //! A container keeps its mount until it ends. If the old server is dead, it cannot end while the kernel tries to write its
 //! files, and only a forced unmount ends those tries.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
@@ -16,13 +15,15 @@ use skep_docker::{Container, ContainerMount};
 use skep_wait::Wait;
 
 use crate::host::mounts::{self, Row};
-use crate::host::platform::ONLY_METADATA;
 use crate::host::{Fault, Host, at_once, http, systemd};
 use crate::resource::mount::unit_name;
 use crate::streams::Streams;
 
 /// The input is an [`OldShare`], and the output an [`Answer`].
 pub const COMMAND: &str = "release";
+
+/// With these options, `umount` asks the server nothing. Even opening a mount point would.
+const UNASKED: &str = "-ci";
 
 const STOP_LIMIT: Duration = Duration::from_secs(300);
 
@@ -54,8 +55,10 @@ impl OldShare {
         let points = Vec::from_iter(
             mounts::table(host).into_iter().filter(|row| self.is(row, host)).map(|row| row.at),
         );
+        let is_dead = !self.answers && !points.is_empty();
+        let _keeper = is_dead.then(keep_copies_of_mounts).transpose()?;
         let mut stopped = Vec::new();
-        if !self.answers {
+        if is_dead {
             stopped = while_forcing(host, &points, || stop_users(host, &points, "stop?t=1"))?;
         }
         self.detach(host, &points)?;
@@ -82,7 +85,7 @@ impl OldShare {
     fn detach(&self, host: &Host, points: &[PathBuf]) -> Result<(), Fault> {
         let Some(at) = self.at.as_ref().filter(|at| host.path(unit_file(at)).exists()) else { return Ok(()) };
         if points.contains(at) {
-            unmount(host, "--lazy", at)?;
+            host.run("umount", &["--lazy", UNASKED, "--", &at.to_string_lossy()])?;
         }
         if !self.answers {
             systemd::set_enabled_before_reload(host, &unit_name(at), false)?;
@@ -99,38 +102,34 @@ fn unit_file(at: &Path) -> PathBuf {
     Path::new(systemd::UNITS).join(unit_name(at))
 }
 
-fn unmount(host: &Host, how: &str, at: &Path) -> Result<(), Fault> {
-    host.run("umount", &[how, "--no-canonicalize", "--internal-only", "--", &at.to_string_lossy()]).map(drop)
-}
-
-/// Lets all requests to these mounts fail during `work`.
+/// Lets all requests to these mounts fail during `work`. Each forced unmount takes only a copy of the mount, in a namespace of its
+/// own, so it can be repeated.
 fn while_forcing(host: &Host, points: &[PathBuf], work: impl FnOnce() -> Answer + Send) -> Answer {
-    // An open mount is busy, so each forced unmount ends its requests and leaves it in its place.
-    let open = |at: &PathBuf| {
-        File::options()
-            .read(true)
-            .custom_flags(ONLY_METADATA.bits())
-            .open(at)
-            .map_err(|error| Fault::new(at.display(), error))
+    let force = |at: &Path| {
+        host.run("unshare", &["--mount", "umount", "--force", UNASKED, "--", &at.to_string_lossy()])
     };
-    let held = points.iter().map(open).collect::<Result<Vec<_>, _>>()?;
-    let done = thread::scope(|scope| {
+    thread::scope(|scope| {
         let worker = scope.spawn(work);
         let wait = Wait::new("the containers to stop", STOP_LIMIT);
         loop {
-            points.iter().for_each(|at| drop(unmount(host, "--force", at)));
+            points.iter().for_each(|at| drop(force(at)));
             if worker.is_finished() || !wait.goes_on_blocking() {
                 return worker.join().expect("stopping containers does not panic");
             }
         }
-    });
-    // Whoever closes a mount last waits for the server for minutes.
-    for mount in held {
-        let holder =
-            Command::new("sleep").arg("60").stdin(mount).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        holder.map_err(|error| Fault::new("sleep", error))?;
-    }
-    done
+    })
+}
+
+/// Whoever lets go of a mount last waits for its server for minutes. That is this process, soon after its input has ended. It does
+/// not keep Docker's networks, which are below /run.
+fn keep_copies_of_mounts() -> Result<Child, Fault> {
+    let fault = |error| Fault::new("unshare", error);
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", "umount --lazy /run; echo; read -r end; exec sleep 60"]);
+    let mut keeper =
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().map_err(fault)?;
+    keeper.stdout.take().expect("it is piped").read_exact(&mut [0]).map_err(fault)?;
+    Ok(keeper)
 }
 
 fn stop_users(host: &Host, points: &[PathBuf], verb: &str) -> Answer {

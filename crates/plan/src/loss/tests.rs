@@ -23,7 +23,7 @@ stacks:
   n1: {files: [n1], 'compose_on': \"n1\"}
 serve: {on: n1}
 hooks:
-  - {name: both, after: all, run: n1, on: [n1, n2]}
+  - {name: both, when: after, phase: all, run: n1, on: [n1, n2]}
 ";
 
 const AFTER: &str = "name: home
@@ -42,7 +42,7 @@ stacks:
   n1: {files: [n1], 'compose_on': \"n3\"}
 serve: {on: n2}
 hooks:
-  - {name: both, after: all, run: n1, on: [n2]}
+  - {name: both, when: after, phase: all, run: n1, on: [n2]}
 ";
 
 #[test]

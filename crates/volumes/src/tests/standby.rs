@@ -56,7 +56,7 @@ fn the_warning_names_what_the_other_nodes_lack() {
         ),
         (
             ready().node("n2", |node| node["ManagerStatus"]["Addr"] = "a:1".into()),
-            "the swarm stops without its manager n2",
+            "the swarm has to start again without its manager n2",
         ),
     ] {
         let standby = &Standby::all(&catalog)[0];

@@ -319,7 +319,10 @@ fn managers_leave_as_long_as_the_others_decide() {
     let past_run = past_run(vec![joined("n2", Role::Manager), joined("n3", Role::Manager)]);
     assert_eq!(
         told(&undo(&past_run, &three())),
-        ["swarm: n3: leave the swarm, as manager; n2: leave the swarm, as manager"]
+        [
+            "swarm: n3: leave the swarm, as manager; n2: leave the swarm, as manager",
+            "warning: the swarm survives the loss of 1 manager now, but of none afterwards"
+        ]
     );
     // With n1 off, n2 and n3 are the quorum.
     let world = World::new("home").manager("n1").manager("n2").manager("n3").off("n1");
