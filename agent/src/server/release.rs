@@ -3,7 +3,6 @@
 //! A container keeps its mount until it ends. If the old server is dead, it cannot end while the kernel tries to write its
 //! files, and only a forced unmount ends those tries.
 
-use std::fs;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -92,10 +91,23 @@ impl OldShare {
             host.remove_file(unit_file(at))?;
             systemd::daemon_reload(host)?;
         }
-        // If it has files, the next mount reports them.
-        let _ = fs::remove_dir(host.path(at));
-        Ok(())
+        remove_mount_point(&host.path(at))
     }
+}
+
+/// This also ends the copies of its mount, so `rmdir` may wait for the server when its work is done. If the folder has files, the
+/// next mount reports them.
+fn remove_mount_point(at: &Path) -> Result<(), Fault> {
+    let started = Command::new("rmdir")
+        .arg(at)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn();
+    let mut rmdir = started.map_err(|error| Fault::new("rmdir", error))?;
+    let wait = Wait::new("the mount point to go", STOP_LIMIT);
+    while at.exists() && matches!(rmdir.try_wait(), Ok(None)) && wait.goes_on_blocking() {}
+    Ok(())
 }
 
 fn unit_file(at: &Path) -> PathBuf {
