@@ -18,6 +18,10 @@ use skep_lab::Lab;
 use crate::record;
 use crate::scenes::Scene;
 
+/// The requests to an engine that each manager answers alike.
+const OF_SWARM: [&str; 6] =
+    ["/services", "/tasks", "/nodes", "/configs", "/secrets", "/networks?filters=%7B%22scope"];
+
 /// The cause of each failure that this test makes.
 pub(crate) const CAUSE: &str = "Bad message";
 
@@ -103,8 +107,11 @@ impl Recording {
         file.finish().unwrap();
     }
 
+    /// On a busy computer, skep also asks a second manager. All managers have the same swarm.
     fn get(&self, read: &Read) -> Option<Printed> {
-        locked(&self.answers).iter().find(|(own, _)| own == read).map(|(_, printed)| printed.clone())
+        let is_about_swarm = matches!(&read.request, Request::Engine(path) if OF_SWARM.iter().any(|start| path.starts_with(start)));
+        let fits = |own: &Read| own.request == read.request && (own.node == read.node || is_about_swarm);
+        locked(&self.answers).iter().find(|(own, _)| fits(own)).map(|(_, printed)| printed.clone())
     }
 }
 
