@@ -69,15 +69,12 @@ pub fn floating_findings(
 fn with_label(view: &ClusterView<'_>, nodes: &[NodeName], wanted: &str, value: Option<&str>) -> Plan {
     let mut plan = availability(view, nodes, wanted);
     let (Some(via), []) = (view.manager(), &plan.refusals[..]) else { return plan };
-    let records = nodes.iter().filter_map(|node| Some((node, view.membership().named(node)?)));
-    let steps = records.filter(|(_, record)| record.labels.contains_key(AWAY) != value.is_some()).map(
-        |(node, record)| {
-            let labels = BTreeMap::from_iter(value.map(|value| (AWAY.to_owned(), value.to_owned())));
-            let remove = BTreeSet::from_iter(value.is_none().then(|| AWAY.to_owned()));
-            let on = if view.hosts.contains_key(node) { node } else { &via };
-            Step::swarm(on, SwarmAction::Label { node_id: Some(record.id.clone()), labels, remove })
-        },
-    );
+    let records = nodes.iter().filter_map(|node| view.membership().named(node));
+    let steps = records.filter(|record| record.labels.contains_key(AWAY) != value.is_some()).map(|record| {
+        let labels = BTreeMap::from_iter(value.map(|value| (AWAY.to_owned(), value.to_owned())));
+        let remove = BTreeSet::from_iter(value.is_none().then(|| AWAY.to_owned()));
+        Step::swarm(&via, SwarmAction::Label { node_id: Some(record.id.clone()), labels, remove })
+    });
     plan.phases.extend(Plan::of(PhaseName::Labels, steps.collect()).phases);
     plan
 }

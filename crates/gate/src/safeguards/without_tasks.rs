@@ -98,7 +98,7 @@ fn judge_project(project: &Project<'_>, input: &GateInput<'_>, forecast: &Foreca
         Fate::SwitchedOff => (format!("stops with {node}"), "until that is on again"),
         Fate::LeftAlone => (format!("stays on {node}, without skep and without overlay networks"), "none"),
     };
-    if fate == Fate::Restarts {
+    if fate == Fate::Restarts && !running.is_empty() {
         let keys = Vec::from_iter(running.iter().map(|one| one.key.clone()));
         verdict.projects.push((node.clone(), note.clone().only(&keys)));
     }

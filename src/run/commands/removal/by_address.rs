@@ -56,6 +56,8 @@ async fn purge_beside(home: &Workflow<'_>, word: &NodeName) -> Result<u8, Failur
         leaving.phases.extend(set_aside(&flow.view(), |_| true).phases);
     }
     flow.run.ignores_tasks = true;
+    // Its projects stop for good, so nothing must wait for them.
+    flow.fleet.hosts.values_mut().for_each(|host| host.facts.surroundings.projects.containers.clear());
     spare_old_swarm(&mut flow);
     // Its old `skep serve` must not take the nodes of the home for hosts that have left.
     let after = Inventory { nodes: inventory.nodes.clone(), ..own.clone() };

@@ -11,6 +11,7 @@ use SwarmAction::*;
 use serde::{Deserialize, Serialize};
 use skep_agent::resource::Effect;
 use skep_base::words::count;
+use skep_docker::AWAY;
 use skep_inventory::model::{NodeName, Role};
 
 use super::SwarmReceipt;
@@ -241,6 +242,9 @@ impl SwarmAction {
             Adopt { name } => format!("take the swarm over as {name}"),
             Rename { from, to } => format!("rename the swarm from {from} to {to}"),
             Configure { task_history } => format!("keep {task_history} finished tasks per slot"),
+            Label { labels, .. } if labels.keys().eq([AWAY]) => {
+                "note that the drained node is off on purpose".to_owned()
+            }
             Label { labels, remove, .. } => {
                 // The note of skep's own labels is only named if nothing else changes.
                 let is_shown = |key: &&String| *key != own_labels::LABEL || labels.len() + remove.len() == 1;
