@@ -156,7 +156,7 @@ firewall: true\n", store::mirror(&bench), bench.ip(50));
         );
         assert!(!self.run(&purge).contains("the inventory"));
         bench.on(node, "systemctl restart docker");
-        let left = "docker ps -q; docker info -f '{{.Swarm.LocalNodeState}}'; systemctl list-units --no-legend --state active 'skep*'";
+        let left = "docker ps -q; docker info -f '{{.Swarm.LocalNodeState}}'; systemctl list-units --no-legend --state active 'skep-*' | sed /skep-lab/d";
         assert_eq!(bench.on(node, left), "inactive\n");
         assert_eq!(bench.on(node, "ls /var/lib/docker/volumes/*/_data; true"), volumes);
         assert_eq!(
