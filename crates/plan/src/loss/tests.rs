@@ -5,6 +5,7 @@ use skep_inventory::Surroundings;
 use super::Succession;
 
 const BEFORE: &str = "name: home
+defaults: {role: worker}
 nodes:
   n1: {address: 10.0.0.1, role: manager}
   n2: {address: 10.0.0.2}
@@ -27,6 +28,7 @@ hooks:
 ";
 
 const AFTER: &str = "name: home
+defaults: {role: worker}
 nodes:
   n2: {address: 10.0.0.2, role: manager}
   n3: 10.0.0.3
