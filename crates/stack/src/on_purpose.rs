@@ -1,4 +1,4 @@
-//! Services that do not run because their owner has said so. That is no problem, and nothing waits for them.
+//! Services that do not run because their owner has said so. That is not a problem, and nothing waits for them.
 
 use skep_docker::{Service, SwarmSnapshot};
 use skep_plan::cluster::ClusterView;

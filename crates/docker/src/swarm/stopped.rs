@@ -9,7 +9,7 @@ const STOPPED: &str = "skep.stopped";
 const NOWHERE: &str = "node.id==stopped";
 
 impl Spec {
-    /// Whether `skep stack stop` has stopped it, and nobody has scaled it since.
+    /// Whether `skep stack stop` has stopped it, and it was not scaled since.
     pub fn is_stopped(&self) -> bool {
         let has_no_tasks = || {
             self.is_scheduled() || self.replicas() == Some(0) || self.constraints().any(|own| own == NOWHERE)

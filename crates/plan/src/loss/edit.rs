@@ -28,7 +28,7 @@ enum Place {
     Work,
     /// Its heir, unless that serves the share.
     Clients,
-    /// Nobody, unless no node would be left.
+    /// Its heir, but only if the list would be empty.
     Hook,
     /// The same, and all must be managers.
     Serve,
