@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use skep_docker::{Container, Exec, Info, Member, id, request};
+use skep_docker::{Container, ContainerState, Exec, Info, Member, id, request};
 use skep_wait::Wait;
 
 use super::files::remove_all;
@@ -103,6 +103,17 @@ impl LocalEngine<'_> {
             }
             done => done,
         }
+    }
+
+    /// Removes those of these containers that were made for a task, and have not run yet. The engine lets a start that is under
+    /// way end first. So each one is gone afterwards, or is listed as running.
+    pub(super) fn remove_unstarted_tasks(self, is_meant: impl Fn(&str) -> bool) -> Result<(), Fault> {
+        for one in Container::all(&self.containers()?) {
+            if one.state() == ContainerState::Created && one.service().is_some() && is_meant(one.id()) {
+                let _ = self.send(&format!("DELETE /containers/{}", one.id()), "", LIMIT);
+            }
+        }
+        Ok(())
     }
 
     /// `verb` is `pause` or `unpause`.

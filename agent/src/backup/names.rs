@@ -18,8 +18,7 @@ const LOOKUP_LIMIT: Duration = Duration::from_secs(7);
 /// The command that starts restic, without its arguments.
 pub(super) fn restic_command(host: &Host, settings: &Settings) -> Result<Vec<String>, Fault> {
     let mut names = Vec::from_iter(settings.targets().iter().filter_map(|target| server(host, target)));
-    names
-        .extend(settings.peers.iter().filter(|peer| !peer.holds.is_empty()).map(|peer| peer.address.clone()));
+    names.extend(settings.peers.iter().filter(|peer| peer.takes_backups()).map(|peer| peer.address.clone()));
     names.retain(|name| name.parse::<IpAddr>().is_err());
     let lines = if names.is_empty() { String::new() } else { addresses(host, &names) };
     if lines.is_empty() {

@@ -43,6 +43,9 @@ pub struct Peer {
     pub key: String,
     /// The nodes whose repositories it has, also former ones.
     pub holds: Vec<String>,
+    /// Whether it holds none, but may [stand in](super::stand_in).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_spare: bool,
 }
 
 /// What a host has as a holder.
@@ -63,6 +66,11 @@ pub struct Holding {
 }
 
 impl Peer {
+    /// Whether the other nodes can log in there.
+    pub fn takes_backups(&self) -> bool {
+        self.is_spare || !self.holds.is_empty()
+    }
+
     /// The holder of a node's repository.
     pub fn holder_of<'p>(peers: &'p [Self], node: &str) -> Option<&'p Self> {
         peers.iter().find(|peer| {

@@ -68,6 +68,7 @@ impl Worker<'_> {
             && (missing.is_some() || self.state.volumes.contains_key(name))
         {
             self.state.entry(name).missing.clone_from(missing);
+            self.state.entry(name).fetched = Some(source.id.clone());
         }
         fetched.and(self.state.write(self.host))
     }

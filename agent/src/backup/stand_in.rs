@@ -58,7 +58,7 @@ impl Restic<'_> {
             self.settings
                 .peers
                 .iter()
-                .filter(|peer| !peer.holds.is_empty() && *peer != holder && peer.name != *node),
+                .filter(|peer| peer.takes_backups() && *peer != holder && peer.name != *node),
         );
         let current = current(self.host);
         others.sort_by_key(|peer| Some(&peer.name) != current.as_ref());

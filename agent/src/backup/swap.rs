@@ -238,6 +238,12 @@ pub(super) fn take_out_of_use(engine: LocalEngine<'_>, name: &str) -> Result<Opt
 pub(super) fn await_stop(engine: LocalEngine<'_>, names: &[String]) -> Result<(), Fault> {
     let wait = Wait::new("the containers to stop", STOP_LIMIT);
     loop {
+        // A service that keeps crashing has no running container between two starts.
+        if takes_writes(engine.0) {
+            let own = engine.volumes()?.into_iter().filter(|one| names.contains(&one.name));
+            let users = Vec::from_iter(own.flat_map(|one| one.users));
+            engine.remove_unstarted_tasks(|id| users.iter().any(|user| user.id == id))?;
+        }
         match engine.volumes()?.iter().find(|one| names.contains(&one.name) && one.alive().next().is_some()) {
             None => return Ok(()),
             Some(volume) if wait.goes_on_blocking() => {

@@ -77,6 +77,8 @@ pub struct Catalog {
     pub on_holders: BTreeMap<NodeName, (NodeName, State)>,
     /// The holder of each node's repository, also if that holder is off.
     pub holder_of: BTreeMap<NodeName, NodeName>,
+    /// The holders that have no repository, and only stand in.
+    pub spare_holders: BTreeSet<NodeName>,
 }
 
 /// How much of the target was read.

@@ -108,6 +108,10 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         hold.check_stop(node, wanted.force)?;
     }
     catalog.check_any_holder(from)?;
+    // The old copy only goes after a backup of the new one. Data must get off a failing board all the same.
+    if catalog.failing(from).is_none() {
+        catalog.check_any_holder(to)?;
+    }
     catalog.check_sound(to)?;
     if !new.takes_tasks() {
         return Err(Finding::of(

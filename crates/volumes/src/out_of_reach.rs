@@ -77,7 +77,11 @@ impl Catalog {
     pub(super) fn check_any_holder(&self, of: &NodeName) -> Result<(), Finding> {
         let can_stand_in =
             |other: &NodeName| other != of && self.ready.contains(other) && self.failing(other).is_none();
-        if self.holder_of.values().any(can_stand_in) { Ok(()) } else { self.check_holder(of) }
+        if self.holder_of.values().chain(&self.spare_holders).any(can_stand_in) {
+            Ok(())
+        } else {
+            self.check_holder(of)
+        }
     }
 
     /// The notes of the holders count too, if the repositories were not read.

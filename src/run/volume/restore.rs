@@ -88,6 +88,21 @@ pub(in crate::run) async fn choose(
     let mut warnings = Vec::new();
     let is_plain = selection.target.is_none() && selection.moment.is_none() && wanted.of.is_none();
     for route in routes {
+        if is_plain
+            && wanted.into.is_none()
+            && let Ok(route) = &route
+            && let Some(begun) = catalog.begun_with(route)
+        {
+            if let Ok(listed) = backups.choose(route, Some(&begun), false).await {
+                chosen.push(Ok((route.clone(), listed)));
+                continue;
+            }
+            let message =
+                format!("the interrupted restore of {} has begun with another backup", route.volume);
+            warnings.push(
+                Finding::warning(message).remedy("if you want that one, repeat its `--from` and `--target`"),
+            );
+        }
         let newer =
             route.as_ref().ok().filter(|_| is_plain).and_then(|it| catalog.newer_at_other_target(&it.volume));
         let route = match newer {

@@ -110,6 +110,7 @@ fn other_faults() {
         bench
             .skep(&Vec::from_iter(command.split(' ').chain(["--wait=0"])))
             .never("--on ")
+            .never("--lost")
             .never("from its copy");
     }
     skep(bench, "volume restore web_db --on n4").prints("n2 still runs, and has newer data of web_db");
@@ -227,6 +228,13 @@ fn old_copies() {
     skep(bench, &format!("volume restore web_db /srv/files --from {}", one["id"].as_str().unwrap())).exits(0);
     let contents = format!("cat {DATA}/page /srv/files/a");
     assert_eq!(bench.on("n2", &contents), "first\none\n");
+    // As after a kill. The newest backup has `two`.
+    bench.on("n1", "docker node update --label-add skep.volume.web_db=restoring n2");
+    let begun = &one["id"].as_str().unwrap()[..8];
+    skep(bench, "status").prints("skep volume restore web_db");
+    bench.skep(&["volume", "restore", "web_db"]).prints(begun);
+    bench.on("n1", "docker node update --label-add skep.volume.web_db=here n2");
+    shows(bench, "n2", "web_db", "first");
 
     bench.on(
         "n4",

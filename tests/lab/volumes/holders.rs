@@ -185,7 +185,7 @@ pub(super) fn only_copy() {
     shows(bench, "n4", "web_db", "first");
     switch_off(bench, "n4");
 
-    skep(bench, "status").prints("unless n4 keeps that backup").never("from its copy");
+    skep(bench, "status").prints("unless n4 keeps that backup").never("--lost").never("from its copy");
     let refusal =
         "switch n4 on, which may keep the newest backup of web_db; if n4 is lost, run `skep node rm n4`";
     skep(bench, "volume restore web_db --on n1").exits(6).prints(refusal);

@@ -168,7 +168,10 @@ impl Home<'_> {
     }
 
     fn without_holder(&mut self) -> String {
-        skep(self.bench, "status").prints(&format!("on {} have no copy", self.node)).never("from its copy");
+        skep(self.bench, "status")
+            .prints(&format!("on {} have no copy", self.node))
+            .never("--lost")
+            .never("from its copy");
         for kind in KINDS {
             let before = self.noted(kind);
             assert_eq!(lasting(60, || (self.noted(kind) <= before).then_some(kind)), None, "it stays frozen");

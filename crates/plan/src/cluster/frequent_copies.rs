@@ -44,7 +44,7 @@ pub fn without_copy(view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> 
         }
         None if view.membership().named(holder).is_some_and(|record| record.state == "down") => {
             let may_stand_in = |peer: &Peer| {
-                !peer.holds.is_empty()
+                peer.takes_backups()
                     && peer.name != node.0
                     && view.hosts.contains_key(&peer.name.as_str().into())
             };

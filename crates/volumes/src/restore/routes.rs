@@ -12,6 +12,7 @@ use skep_stack::pins;
 use super::{Restore, Route};
 use crate::catalog::only;
 use crate::copies::{is_unique, warning};
+use crate::snapshots::Moment;
 use crate::vanished::repository;
 use crate::{Catalog, Repositories, Whereabouts};
 
@@ -41,6 +42,14 @@ pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>
     }
     let unique = routes.iter().enumerate().filter(|(at, route)| !routes[..*at].contains(route));
     unique.map(|(_, route)| route.clone()).collect()
+}
+
+impl Catalog {
+    /// The backup with which an interrupted restore has begun. The newest one may have the very data that the user wants rid of.
+    pub fn begun_with(&self, Route { volume, on, .. }: &Route) -> Option<Moment> {
+        let id = self.entry(on, volume)?.fetched.clone()?;
+        has_label(self, on, volume, Place::Restoring).then_some(Moment::Id(id))
+    }
 }
 
 /// The route of a volume with one history, if its data are missed.

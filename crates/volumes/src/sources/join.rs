@@ -127,6 +127,7 @@ impl Catalog {
     /// A node that was off may have outdated settings. Each node knows its own holder best.
     fn add_holders(&mut self, node: &NodeName, peers: &[Peer]) {
         for peer in peers {
+            self.spare_holders.extend(peer.is_spare.then(|| peer.name.as_str().into()));
             for held in peer.holds.iter().map(|name| NodeName::from(name.as_str())) {
                 if held == *node || !self.holder_of.contains_key(&held) {
                     self.holder_of.insert(held, peer.name.as_str().into());

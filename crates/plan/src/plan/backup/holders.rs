@@ -59,7 +59,12 @@ impl Assignment {
         // Those that stay come first, so that the others go to the holders with the fewest.
         let open: Vec<_> = names.iter().filter(|name| !assigner.keep(name)).collect();
         open.into_iter().for_each(|name| assigner.place(name));
-        assigner.assignment.peers.iter_mut().for_each(|peer| peer.holds.sort());
+        for peer in &mut assigner.assignment.peers {
+            peer.holds.sort();
+            let name = &peer.name.as_str().into();
+            peer.is_spare =
+                peer.holds.is_empty() && wanted.holders.contains(name) && !is_read_only(view, name);
+        }
         assigner.assignment
     }
 }
@@ -193,7 +198,7 @@ pub(super) fn gets_settings(view: &ClusterView<'_>, node: &NodeName) -> bool {
 pub(super) fn must_follow_chosen(view: &ClusterView<'_>, node: &NodeName) -> bool {
     let has = view.hosts.get(node).and_then(|host| host.facts.backup.as_ref());
     let Some(noted) = has.map(|has| &has.peers).filter(|peers| !peers.is_empty()) else { return false };
-    let is_new = |now: Peer| noted.iter().all(|then| now != Peer { holds: Vec::new(), ..then.clone() });
+    let is_new = |now: Peer| noted.iter().all(|then| now != without_duties(then));
     let has_lost_it = |other: &Node, holding: &Holding| {
         Peer::holder_of(noted, &node.0).is_some_and(|holder| holder.name == other.name.0)
             && !holding.has(&node.0)
@@ -214,7 +219,7 @@ fn noted_peers<'a>(view: &ClusterView<'a>) -> impl Iterator<Item = &'a Peer> {
 fn peer(view: &ClusterView<'_>, node: &Node) -> Option<Peer> {
     let Some(host) = view.hosts.get(&node.name) else {
         let noted = noted_peers(view).find(|peer| peer.name == node.name.0)?;
-        return Some(Peer { holds: Vec::new(), ..noted.clone() });
+        return Some(without_duties(noted));
     };
     let line = host.text(&format!("{HOST_KEY}.pub"))?;
     let key = line.strip_prefix("ssh-ed25519 ")?.split_whitespace().next()?;
@@ -226,8 +231,12 @@ fn peer(view: &ClusterView<'_>, node: &Node) -> Option<Peer> {
         address: address.to_string(),
         port: node.login.port.unwrap_or(22),
         key: format!("ssh-ed25519 {key}"),
-        holds: Vec::new(),
+        ..Peer::default()
     })
+}
+
+fn without_duties(peer: &Peer) -> Peer {
+    Peer { holds: Vec::new(), is_spare: false, ..peer.clone() }
 }
 
 #[cfg(test)]

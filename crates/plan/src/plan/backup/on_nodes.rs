@@ -15,7 +15,7 @@ impl Assignment {
         let texts = self.login(wanted);
         let mut steps = Vec::new();
         for (node, host) in
-            view.seen().filter(|(node, _)| self.holds_any(&node.name) || self.is_source(&node.name))
+            view.seen().filter(|(node, _)| self.takes_backups(&node.name) || self.is_source(&node.name))
         {
             if host.facts.surroundings.holding.login != texts.concat() {
                 steps.push(step(
@@ -34,12 +34,12 @@ impl Assignment {
         steps
     }
 
-    /// Takes the login from the nodes that hold nothing any more.
+    /// Takes the login from the nodes that are no longer holders.
     pub(super) fn last_steps(&self, view: &ClusterView<'_>) -> Vec<Step> {
         let with_login = view.seen().filter(|(node, host)| {
             !host.facts.surroundings.holding.login.is_empty() || self.is_source(&node.name)
         });
-        let idle = with_login.filter(|(node, _)| !self.holds_any(&node.name));
+        let idle = with_login.filter(|(node, _)| !self.takes_backups(&node.name));
         idle.map(|(node, _)| step(&node.name, BackupAction::EndHolding)).collect()
     }
 
@@ -93,8 +93,8 @@ impl Assignment {
         (self.lost.contains_key(&node.0) || is_renamed) && has_backups(view, node)
     }
 
-    fn holds_any(&self, node: &NodeName) -> bool {
-        self.peers.iter().any(|peer| peer.name == node.0 && !peer.holds.is_empty())
+    fn takes_backups(&self, node: &NodeName) -> bool {
+        self.peers.iter().any(|peer| peer.name == node.0 && peer.takes_backups())
     }
 
     fn is_source(&self, node: &NodeName) -> bool {

@@ -127,3 +127,10 @@ fn a_new_machine_that_has_the_repository_of_its_name_hands_it_over() {
     }
     assert_eq!(shown(assigned(&world, &ALL, &[])), "n1:n3 n2:n1 n3:n2 (n3 from n3)");
 }
+
+#[test]
+fn a_holder_without_a_repository_can_stand_in() {
+    let world = set_up(&["n1"]);
+    assert!(assigned(&world, &ALL, &[]).peers[2].is_spare);
+    assert!(!assigned(&world, &["n1", "n2"], &[]).peers[2].takes_backups());
+}
