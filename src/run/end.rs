@@ -12,6 +12,7 @@ use skep_inventory::nearest;
 use skep_plan::checks::statement;
 use skep_plan::cluster::Finding;
 use skep_plan::plan::CONTROLLER;
+use skep_view::report::Cue;
 
 use crate::run::options::Caller;
 use crate::run::{Run, exit};
@@ -73,11 +74,15 @@ impl Run<'_> {
             next.push("stack spread".to_owned());
         }
         // `up` would not repeat a change that is not in the inventory.
-        let next = next
+        let next: Vec<_> = next
             .into_iter()
             .filter(|_| self.edit.is_none())
             .map(|command| self.on_this_inventory(&command))
             .collect();
+        let has_reached_none = nodes.iter().all(|node| matches!(node.outcome, Outcome::Unreachable { .. }));
+        if let (true, [again]) = (has_reached_none, &next[..]) {
+            self.reporter.cue(Cue::Next(vec![after_fix(again)]));
+        }
         let summary = Summary { exit_code, ms: millis(self.begun.elapsed()), nodes, next };
         (self.sink)(Event::Finished { summary });
         exit_code
@@ -131,6 +136,11 @@ impl End<'_> {
         let finding = self.findings.iter().find(|finding| finding.nodes.contains(node))?;
         Some(Fault::new(node, statement::about(node, finding)).help(finding.help()))
     }
+}
+
+/// The next step if a command would fail in the same way until the user has done something.
+pub(super) fn after_fix(command: &str) -> String {
+    format!("fix the errors above; then `{command}`")
 }
 
 fn exit_code(nodes: &[NodeSummary], end: &End<'_>) -> u8 {

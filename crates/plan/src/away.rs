@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::backup::peers::Peer;
 use skep_docker::AWAY;
 use skep_inventory::model::NodeName;
 use skep_inventory::sharing;
@@ -46,7 +47,20 @@ pub fn leave(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
         plan.warn([Finding::warning(message)
             .remedy("first stop that with `skep stack stop`, or give the share another `server`")]);
     }
+    plan.warn(view.hosts.keys().filter_map(|node| without_holder(view, node, nodes)));
     plan
+}
+
+/// The warning for a node that stays on, if no other one that does takes its backups.
+fn without_holder(view: &ClusterView<'_>, node: &NodeName, leaving: &[NodeName]) -> Option<Finding> {
+    let peers = &view.hosts[node].facts.backup.as_ref()?.peers;
+    let stays = |name: &str| leaving.iter().all(|gone| gone.0 != name);
+    let holder = &Peer::holder_of(peers, &node.0)?.name;
+    let can_stand_in = |peer: &Peer| peer.takes_backups() && peer.name != node.0 && stays(&peer.name);
+    (stays(&node.0) && !stays(holder) && !peers.iter().any(can_stand_in)).then(|| {
+        Finding::warning(format!("{node} gets no backups on another node while {holder} is off"))
+            .remedy("add a node to `backup.holders`, or a second target to `backup.to`")
+    })
 }
 
 /// The plan of `skep node activate`.

@@ -51,15 +51,16 @@ pub struct Machine {
 
 impl Machines {
     /// Those that the swarm knows, unless a node has their address now.
-    pub fn of(view: &ClusterView<'_>) -> Self {
+    pub fn of(view: &ClusterView<'_>) -> Result<Self, Fault> {
         let label = view.membership().ours.as_ref().and_then(|roster| roster.cluster.labels.get(LABEL));
-        let mut known = label.map(|text| Self::read(text)).unwrap_or_default();
+        let mut known = label.map(|text| Self::read(text)).transpose()?.unwrap_or_default();
         known.machines.retain(|machine| view.inventory.nodes.iter().all(|node| !machine.is_at(node)));
-        known
+        Ok(known)
     }
 
-    fn read(text: &str) -> Self {
-        serde_json::from_str(text).ok().filter(|known: &Self| known.version <= VERSION).unwrap_or_default()
+    fn read(text: &str) -> Result<Self, Fault> {
+        let known = serde_json::from_str(text).ok().filter(|known: &Self| known.version <= VERSION);
+        known.ok_or_else(|| Fault::new(format!("the label {LABEL}"), "it is damaged, or from a newer skep"))
     }
 
     /// The value of the label.
@@ -217,7 +218,8 @@ mod tests {
     #[test]
     fn version_1_is_read() {
         let text = r#"{"version":1,"machines":[{"name":"n2","address":"10.0.0.2","user":"pi","port":null,"swarm":"x1","since":"2027-01-02T00:00:00Z"}]}"#;
-        let machine = Machines::read(text).machines.remove(0);
+        assert!(Machines::read(&text.replace(":1,", ":2,")).is_err());
+        let machine = Machines::read(text).unwrap().machines.remove(0);
         assert_eq!((&*machine.address, machine.user.as_deref()), ("10.0.0.2", Some("pi")));
         assert!(machine.is_watched("2027-04-01T00:00:00Z".parse().unwrap()));
         assert!(!machine.is_watched("2027-04-03T00:00:00Z".parse().unwrap()));

@@ -16,6 +16,8 @@ use super::connections::Connections;
 use super::read_hosts::GLANCE;
 use crate::run::{Fleet, Run};
 
+const CHECK: &str = "whether an old machine boots again";
+
 /// Does nothing while the swarm has no leader.
 pub(crate) async fn remember(connections: Connections<'_>, machines: &[Machine]) {
     change(connections, |known| {
@@ -45,20 +47,20 @@ pub(crate) async fn remember_replaced(connections: Connections<'_>) {
 /// Sends no request if the list stays the same.
 pub(crate) async fn change(connections: Connections<'_>, edit: impl FnOnce(&mut Vec<Machine>)) {
     let view = connections.view();
-    let mut known = Machines::of(&view);
+    let Some(mut known) = connections.run.unread.note(CHECK, Machines::of(&view)) else { return };
     let before = known.machines.clone();
     edit(&mut known.machines);
     if known.machines != before
         && let Some(swarm) = membership::ours(&view)
     {
         let labelled = apply::label_swarm(&connections.fleet.sessions, &swarm, LABEL, &known.text()).await;
-        connections.run.unread.note("whether an old machine boots again", labelled);
+        connections.run.unread.note(CHECK, labelled);
     }
 }
 
 /// What those machines do that are on again.
 pub(crate) async fn findings(run: &Run<'_>, fleet: &Fleet) -> Vec<Finding> {
-    let known = Machines::of(&run.view(fleet)).machines;
+    let known = run.unread.note(CHECK, Machines::of(&run.view(fleet))).unwrap_or_default().machines;
     let watched = known.iter().filter(|machine| machine.is_watched(Timestamp::now()));
     let look = async |machine: &Machine| match read(run, machine.as_node(run.inventory)).await? {
         Ok(host) => machine.finding(&host),
@@ -69,7 +71,9 @@ pub(crate) async fn findings(run: &Run<'_>, fleet: &Fleet) -> Vec<Finding> {
 
 /// None if it is off. Another device may have its address by now, so a host with an unknown key counts as off too.
 async fn read(run: &Run<'_>, node: Node) -> Option<Result<Host, Fault>> {
-    if fleet::is_silent(&node, GLANCE).await {
+    // The time that the other hosts have taken shows how slow the network is.
+    let limit = (run.begun.elapsed() / 2).clamp(GLANCE, fleet::SILENCE);
+    if fleet::is_silent(&node, limit).await {
         return None;
     }
     let options = fleet::Options {

@@ -248,8 +248,9 @@ fn has_left(input: &ServeInput<'_>, has: &Installed, host: &KnownNode) -> bool {
 pub fn login_stays(KnownNode { name, address, .. }: &KnownNode) -> Finding {
     let message =
         format!("{name} leaves the inventory, but the key of `skep serve` can still log in at {address}");
-    Finding::warning(message)
-        .remedy("as root there, run `sed -i '/^restrict.* skep-serve/d' ~/.ssh/authorized_keys`")
+    Finding::warning(message).remedy(
+        "if it runs again: as root there, run `sed -i '/^restrict.* skep-serve/d' ~/.ssh/authorized_keys`",
+    )
 }
 
 /// The SSH server of the repository: its host and its port.

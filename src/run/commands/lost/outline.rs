@@ -6,7 +6,7 @@ use skep_event::part::{Intention, Part};
 use skep_inventory::model::{Inventory, NodeName, Role, Share};
 use skep_inventory::nfs_options;
 use skep_inventory::sharing::reached_at;
-use skep_plan::cluster::{DataRisk, Finding, join};
+use skep_plan::cluster::{DataRisk, Finding, Severity, join};
 use skep_plan::loss::{Succession, swarm};
 use skep_plan::plan::PhaseName::{
     Backup, Engine, Exports, Files, Firewall, Floating, Kernel, Labels, Mounts, Packages, Serve, Swarm,
@@ -71,14 +71,17 @@ impl Outline<'_> {
         self.data(estate, &mut lines);
         self.projects(estate, &mut lines);
         self.rest(&mut lines);
+        let mut plan = self.pending_steps();
         if let Some(dialogue) = run.common.open_dialogue() {
             let parts = lines.intentions.into_iter().map(Part::Intended).chain(self.pending_stacks().await);
             if matches!(self.rescue, Rescue::Restore(_)) {
                 dialogue.foresee_restore(Vec::new());
             }
             dialogue.foresee_outline(parts.collect());
+        } else {
+            plan.warnings.extend(lines.intentions.into_iter().map(as_note));
         }
-        let mut plan = self.pending_steps();
+
         lines.warnings.dedup();
         plan.warn(lines.warnings);
         plan
@@ -311,4 +314,10 @@ impl Outline<'_> {
         });
         pending.collect()
     }
+}
+
+/// The events of `--json` have no other place for a line.
+fn as_note(Intention { heading, nodes, title, .. }: Intention) -> Finding {
+    let subject = if nodes.is_empty() { heading.to_owned() } else { join(&nodes) };
+    Finding::rated(Severity::Note, format!("{subject}: {title}")).about(nodes)
 }

@@ -97,6 +97,7 @@ fn find(view: &ClusterView<'_>, word: &NodeName) -> Result<Machine, Failure> {
         return Err(failure.help("`skep status` names the way"));
     }
     let machine = match Machines::of(view)
+        .map_err(Failure::failed)?
         .machines
         .into_iter()
         .rfind(|known| known.address == host || known.name == *word)

@@ -12,8 +12,12 @@ impl Lasting {
     pub fn warning(&self, nodes: &[NodeName]) -> Finding {
         let (key, stays) = self.key_and_what_stays();
         let owners = if nodes.is_empty() { String::new() } else { format!(" of {}", list(nodes)) };
-        Finding::warning(format!("{key}{owners} has left the inventory, but {stays}"))
-            .remedy(self.how_to_end())
+        let gone = match self {
+            // It may only have another server.
+            Self::Share(_) => "is no longer exported there",
+            _ => "has left the inventory",
+        };
+        Finding::warning(format!("{key}{owners} {gone}, but {stays}")).remedy(self.how_to_end())
     }
 
     fn key_and_what_stays(&self) -> (String, &'static str) {
