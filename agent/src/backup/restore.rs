@@ -10,12 +10,12 @@ use super::disk::{find_awaited, place};
 use super::files::{check_room, count_files, entries, files_below, remove_all, rename, sync_disk};
 use super::folders::is_folder;
 use super::job::Worker;
-use super::places::repository_name;
+use super::places::{FETCHED, repository_name};
 use super::restic_output::unrestored;
 use super::swap::{Site, in_use, staying_in, take_out_of_use};
 use super::volume::{SHARE, STAGED, Volume};
 use super::{Mode, Presence, Snapshot, Source, unbound, unreadable};
-use crate::host::{Fault, http};
+use crate::host::{Fault, http, text};
 
 /// The folder that restic writes to.
 pub(super) const PART: &str = "part";
@@ -68,9 +68,16 @@ impl Worker<'_> {
             && (missing.is_some() || self.state.volumes.contains_key(name))
         {
             self.state.entry(name).missing.clone_from(missing);
-            self.state.entry(name).fetched = Some(source.id.clone());
         }
-        fetched.and(self.state.write(self.host))
+        fetched.and(self.state.write(self.host))?;
+        self.note_fetched(name, source)
+    }
+
+    fn note_fetched(&self, name: &str, source: &Source) -> Result<(), Fault> {
+        let mut all: BTreeMap<String, String> =
+            serde_json::from_str(&text(self.host, FETCHED)).unwrap_or_default();
+        all.insert(name.to_owned(), source.id.clone());
+        self.host.write_note(FETCHED, serde_json::json!(all).to_string().as_bytes())
     }
 
     fn stage(&self, source: &Source, staging: &Path) -> Result<Option<String>, Fault> {

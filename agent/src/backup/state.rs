@@ -119,9 +119,6 @@ pub struct Entry {
     /// For a chosen folder that no container binds: the relative paths that its newest backup has left out.
     #[serde(default, skip_serializing_if = "is_default")]
     pub left_out: Option<Vec<PathBuf>>,
-    /// The snapshot that was fetched for it last. An interrupted restore goes on with that one.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub fetched: Option<String>,
 }
 
 /// Whether a node has a volume.

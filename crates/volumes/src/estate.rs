@@ -215,9 +215,10 @@ impl Estate<'_> {
         self.needs.services.iter().filter(is_new).cloned().collect()
     }
 
-    /// Without backups, nothing tells a new swarm which volumes a node had. It may be each one that the others lack.
+    /// Backups do not tell a new swarm of each volume that a node had. It may be each one that the others lack.
     fn presumed_on(&self, node: &NodeName) -> Vec<String> {
-        if self.catalog.states.contains_key(node) {
+        let without_backups = self.lost.iter().find(|lost| !self.catalog.states.contains_key(lost));
+        if without_backups.or(self.lost.first()) != Some(node) {
             return Vec::new();
         }
         let is_missing = |name: &String| {

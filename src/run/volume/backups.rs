@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Zoned;
 use serde_json::Value;
 use skep_agent::backup::owner::Tagged;
-use skep_agent::backup::places::repository_name;
+use skep_agent::backup::places::{FETCHED, repository_name};
 use skep_agent::backup::{stand_in, unreadable};
 use skep_agent::host::Fault;
 use skep_base::words::{count, typed_word};
@@ -123,6 +123,14 @@ impl<'a> Backups<'a> {
 
     fn repositories(&self) -> impl Iterator<Item = Vec<Tagged>> {
         self.read.values().flatten().map(Tagged::all)
+    }
+
+    /// The backup with which an interrupted restore has begun. The newest one may have the very data that it should replace.
+    pub(super) async fn fetched_last(&mut self, route: &Route) -> Option<Listed> {
+        let session = self.connections.fleet.sessions.get(&route.on)?;
+        let printed = session.output_of(&format!("cat {FETCHED}"), 1 << 20).await.ok()?;
+        let id = serde_json::from_slice::<BTreeMap<String, String>>(&printed).ok()?.remove(&route.volume)?;
+        self.choose(route, Some(&Moment::Id(id)), false).await.ok()
     }
 
     /// The backup that the user means. An earlier one may be from a node that had the volume before, unless they name a node.

@@ -91,14 +91,14 @@ pub(in crate::run) async fn choose(
         if is_plain
             && wanted.into.is_none()
             && let Ok(route) = &route
-            && let Some(begun) = catalog.begun_with(route)
+            && catalog.has_begun(route)
         {
-            if let Ok(listed) = backups.choose(route, Some(&begun), false).await {
+            if let Some(listed) = Box::pin(backups.fetched_last(route)).await {
                 chosen.push(Ok((route.clone(), listed)));
                 continue;
             }
             let message =
-                format!("the interrupted restore of {} has begun with another backup", route.volume);
+                format!("the interrupted restore of {} may have begun with another backup", route.volume);
             warnings.push(
                 Finding::warning(message).remedy("if you want that one, repeat its `--from` and `--target`"),
             );

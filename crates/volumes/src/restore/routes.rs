@@ -12,7 +12,6 @@ use skep_stack::pins;
 use super::{Restore, Route};
 use crate::catalog::only;
 use crate::copies::{is_unique, warning};
-use crate::snapshots::Moment;
 use crate::vanished::repository;
 use crate::{Catalog, Repositories, Whereabouts};
 
@@ -45,10 +44,9 @@ pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>
 }
 
 impl Catalog {
-    /// The backup with which an interrupted restore has begun. The newest one may have the very data that the user wants rid of.
-    pub fn begun_with(&self, Route { volume, on, .. }: &Route) -> Option<Moment> {
-        let id = self.entry(on, volume)?.fetched.clone()?;
-        has_label(self, on, volume, Place::Restoring).then_some(Moment::Id(id))
+    /// Whether a restore on this route was interrupted.
+    pub fn has_begun(&self, Route { volume, on, .. }: &Route) -> bool {
+        has_label(self, on, volume, Place::Restoring)
     }
 }
 
