@@ -1,13 +1,14 @@
 //! An open, logged-in connection to one host.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use russh::client::{Handle, Msg};
-use russh::{ChannelStream, Disconnect};
+use russh::{Channel, ChannelStream, Disconnect};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::auth::{Admission, PasswordStanding};
 use super::connect::record_host_key;
@@ -19,6 +20,8 @@ use super::target::Target;
 
 /// How long to wait for a connection to end after asking for it.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a command waits for another one to end, if the server allows no further one.
+const FREE_CHANNEL: Duration = Duration::from_secs(30);
 
 /// An open, logged-in connection to one host. Any number of commands run over it at once.
 ///
@@ -27,6 +30,8 @@ pub struct Session {
     pub(super) handle: Handle<Watcher>,
     seen: ConnectionState,
     admission: Admission,
+    /// Whether the server has ever opened a channel.
+    opens_channels: AtomicBool,
 }
 
 /// The result of a command that has ended.
@@ -42,7 +47,7 @@ pub struct Output {
 
 impl Session {
     pub(super) fn new(handle: Handle<Watcher>, seen: ConnectionState, admission: Admission) -> Self {
-        Self { handle, seen, admission }
+        Self { handle, seen, admission, opens_channels: AtomicBool::new(false) }
     }
 
     /// The state of the login's password.
@@ -107,9 +112,23 @@ impl Session {
         self.start(command, true).await
     }
 
+    /// sshd allows `MaxSessions` channels at once, and does not say how many that is.
+    async fn open_channel(&self) -> Result<Channel<Msg>, russh::Error> {
+        let begun = Instant::now();
+        loop {
+            let opened = self.handle.channel_open_session().await;
+            let had_room = self.opens_channels.fetch_or(opened.is_ok(), Ordering::Relaxed);
+            let is_full = had_room && matches!(opened, Err(russh::Error::ChannelOpenFailure(_)));
+            if !is_full || begun.elapsed() > FREE_CHANNEL {
+                return opened;
+            }
+            sleep(Duration::from_millis(20) + begun.elapsed() / 8).await;
+        }
+    }
+
     async fn start(&self, command: &str, terminal: bool) -> Result<Exec, ExecError> {
         let opened = async {
-            let channel = self.handle.channel_open_session().await?;
+            let channel = self.open_channel().await?;
             if terminal {
                 channel.request_pty(false, "dumb", 200, 24, 0, 0, &[]).await?;
             }

@@ -13,7 +13,7 @@ const INTERVALS: &str = "
 /// Pauses that spare a server or a network, or slow down guesses.
 const BACK_OFFS: &str = "
     agent/src/server/reach/probe.rs crates/exec/src/download/cache/receive.rs crates/exec/src/fleet/reconnect.rs
-    crates/http/src/retry.rs crates/ssh/src/auth/penalty.rs crates/ssh/src/connect.rs
+    crates/http/src/retry.rs crates/ssh/src/auth/penalty.rs crates/ssh/src/connect.rs crates/ssh/src/session.rs
     crates/view/src/web/connections.rs crates/view/src/web/login.rs src/run/nodes/manager.rs src/serve/forward.rs";
 
 /// The time itself is the check, or the other program gives no sign.

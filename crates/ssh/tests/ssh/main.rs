@@ -412,6 +412,14 @@ async fn a_server_that_opens_no_channels_is_told_from_a_lost_connection() {
 }
 
 #[tokio::test]
+async fn a_command_waits_for_a_free_channel() {
+    let Some(server) = Sshd::start_with("MaxSessions 1\n") else { return };
+    let session = session(&server).await;
+    let _first = session.exec("sleep 1").await.unwrap();
+    assert_eq!(session.run("echo second", b"").await.unwrap().stdout, b"second\n");
+}
+
+#[tokio::test]
 async fn close_ends_what_still_runs() {
     let Some(server) = Sshd::start() else { return };
     let session = session(&server).await;
