@@ -6,6 +6,7 @@ mod services;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use futures_util::future::try_join_all;
 use secrecy::ExposeSecret;
 use skep_agent::backup::places::{
     AGAIN_TIMER, CACHE, FREQUENT_TIMER, JOBS, NEW_SETTINGS, PROGRAM, SERVICE, SETTINGS, TIMER,
@@ -146,9 +147,10 @@ impl Executor<'_> {
         let has_intervals = self.inventory.backup.iter().any(|backup| !backup.every.is_empty());
         let frequent =
             has_intervals.then(|| ("frequent".to_owned(), include_str!("backup/skep-backup-frequent.timer")));
-        for (name, text) in Vec::from_iter(texts.chain(frequent).chain(password).chain(logins)) {
-            session.send_file(&format!("{NEW_SETTINGS}/{name}"), text.as_bytes()).await?;
-        }
+        let files = texts.chain(frequent).chain(password).chain(logins);
+        let files = Vec::from_iter(files.map(|(name, text)| (format!("{NEW_SETTINGS}/{name}"), text)));
+        let sends = Vec::from_iter(files.iter().map(|(path, text)| session.send_file(path, text.as_bytes())));
+        try_join_all(sends).await?;
         let (share, repository) = self.served_repository(node).unwrap_or_default();
         let rechecks = rechecks.to_string();
         let values = [("@SHARE@", &*share), ("@REPOSITORY@", &repository), ("@RECHECK@", &rechecks)];

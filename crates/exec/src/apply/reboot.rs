@@ -24,6 +24,10 @@ impl Executor<'_> {
         let session = self.session(node)?;
         session.back().await?;
         let member = self.swarm.before_restart(node).await;
+        if member.is_some() && self.is_only_manager(node) {
+            // Without this, the overlay networks only come back later.
+            let _ = session.output_of(include_str!("reboot/no_farewell.sh"), 1000).await;
+        }
         let body = Body::apply(Change::Reboot(change.clone()), session.next_step());
 
         match session.request(body, self.reporter(node)).await {
@@ -40,6 +44,10 @@ impl Executor<'_> {
             }
         }
         Ok(Receipt::Reboot(change.clone()))
+    }
+
+    fn is_only_manager(&self, node: &NodeName) -> bool {
+        self.inventory.nodes.len() > 1 && self.inventory.managers().map(|manager| &manager.name).eq([node])
     }
 
     /// The managers may keep a member as down although its engine has come back. It gets no tasks then, and its containers

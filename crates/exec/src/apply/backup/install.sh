@@ -22,6 +22,7 @@ agent=/proc/$PPID/exe
 [ -z "$share" ] || chmod -R g+rX "$repository"
 
 put() { # MODE FROM TO
+    ! cmp -s "$2" "$3" || { chmod "$1" "$3" && return; }
     install -m "$1" "$2" "$3.new"
     sync -d "$3.new"
     mv "$3.new" "$3"
@@ -33,7 +34,14 @@ put 644 "$new/service" "$service"
 put 600 "$new/password" "$settings/password"
 for file in "$settings"/credentials*; do [ -f "$new/${file##*/}" ] || rm -f "$file"; done
 for file in "$new"/credentials*; do [ ! -f "$file" ] || put 600 "$file" "$settings/${file##*/}"; done
-if [ -s "$new/timer" ]; then
+# A node command only changes the list of nodes, and a reload of systemd takes a board seconds.
+runs() { # FROM TIMER
+    cmp -s "$1" "$2" && systemctl is-enabled --quiet "${2##*/}" && systemctl is-active --quiet "${2##*/}" &&
+        ! systemctl show -P NeedDaemonReload "${2##*/}" skep-backup@nightly.service | grep -q yes
+}
+if runs "$new/timer" "$timer" && runs "$new/again" "$again"; then
+    :
+elif [ -s "$new/timer" ]; then
     put 644 "$new/timer" "$timer"
     put 644 "$new/again" "$again"
     systemctl enable --quiet skep-backup.timer skep-backup-again.timer
@@ -49,7 +57,9 @@ else
     rm -f "$timer" "$again"
     systemctl daemon-reload
 fi
-if [ -f "$new/frequent" ]; then
+if runs "$new/frequent" "$frequent"; then
+    :
+elif [ -f "$new/frequent" ]; then
     put 644 "$new/frequent" "$frequent"
     systemctl enable --quiet --now "${frequent##*/}"
 elif [ -f "$frequent" ]; then
