@@ -1,11 +1,10 @@
 //! `skep shutdown` and `skep start`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use skep_base::words::list;
 use skep_event::Command;
 use skep_exec::apply::stack::START_LIMIT;
-use skep_plan::cluster::quorum::quorum;
 use skep_plan::cluster::waits;
 use skep_plan::plan::shutdown;
 use skep_stack::health::Assessment;
@@ -25,12 +24,6 @@ use crate::run::stack::spread;
 use crate::run::stages::floating;
 use crate::run::workflow::Workflow;
 
-/// How long boards may take to boot after a power cut, unless the user names a time.
-const BOOT: Duration = Duration::from_secs(180);
-
-/// How long skep waits for the last nodes, once most managers are there.
-const LATE: Duration = Duration::from_secs(20);
-
 /// Stops all services, then switches all nodes off.
 pub(crate) async fn shut_down(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
@@ -48,13 +41,12 @@ pub(crate) async fn shut_down(common: &Common) -> Result<u8, Failure> {
 
 /// Waits for the nodes to boot, unlocks managers, and starts the services again.
 pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
-    let has_own_limit = common.wait.is_some();
-    let common = &Common { wait: common.wait.or(Some(LATE)), ..common.with_one_plan() };
+    let common = &common.with_one_plan();
     let inventory = load_without_files(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::Start, &[]).await?;
-    if !has_own_limit {
-        await_nodes(&mut flow).await?;
-    }
+
+    // The first nodes were read while the others booted.
+    flow.look_again().await;
     unlock_managers(flow.connections()).await?;
     settle::await_leader(&mut flow).await;
     let is_started = execute::if_agreed(&mut flow, "Start the services?", shutdown::start).await;
@@ -74,23 +66,6 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
         flow.halt = Some(Halt::Failed);
     }
     Ok(flow.end_for_all().await)
-}
-
-/// Waits until enough managers answer, and then a little for the other nodes.
-async fn await_nodes(flow: &mut Workflow<'_>) -> Result<(), Failure> {
-    let run = &flow.run;
-    let fleet = &mut flow.fleet;
-    while !fleet.unreachable.is_empty() && !fleet.busy && !run.stop.is_asked() && run.begun.elapsed() < BOOT {
-        let there = run.inventory.managers().filter(|node| fleet.hosts.contains_key(&node.name)).count();
-        let begun = Instant::now();
-        run.look_for_missing(fleet, run.common.connect_timeout, true).await?;
-        // A host that refuses the login fails at once, and waiting does not help.
-        if there >= quorum(run.inventory.managers().count()) || begun.elapsed() < LATE / 2 {
-            break;
-        }
-    }
-    run.look_again(fleet).await;
-    Ok(())
 }
 
 /// Waits until all services run, and names those that do not. Returns whether they run.

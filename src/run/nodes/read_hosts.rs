@@ -44,6 +44,9 @@ impl<'a> Run<'a> {
         let away = self.away.get_or_init(|| off_on_purpose.into_iter().filter(is_silent).collect());
         look.fleet.missed_members = &self.missed_members(&look.fleet, &look.missed) - away;
         self.await_booting(lock, &mut look).await?;
+        if self.command == Command::Start && self.common.wait.is_none() {
+            self.await_power(lock, &mut look).await?;
+        }
         let Readings { mut fleet, looked_at, missed } = look;
         for (name, why) in missed {
             fleet.busy |= matches!(why, Unobserved::Busy(_));
@@ -94,9 +97,33 @@ impl<'a> Run<'a> {
         if booting.is_empty() || self.common.wait.is_some() {
             return Ok(());
         }
-        look.missed.retain(|name, _| booting.iter().all(|node| node.name != *name));
-        let options = fleet::Options { retry_for: booting::LIMIT, ..self.fleet_options() };
-        let busy = self.look_at(&booting, &options, lock, look).await?;
+        self.try_again(&booting, booting::LIMIT, lock, look).await
+    }
+
+    /// Waits until all nodes answer, or the missing ones seem to stay off.
+    async fn await_power(&self, lock: bool, look: &mut Readings) -> Result<(), Failure> {
+        let mut wait = Wait::new("the nodes to boot", booting::AFTER_POWER_CUT);
+        loop {
+            let off = self.nodes(|name| {
+                matches!(look.missed.get(name), Some(Unobserved::Away(_))) && !self.is_away(name)
+            });
+            if off.is_empty() || self.has_booted(&look.fleet, &look.looked_at) || !wait.goes_on().await {
+                return Ok(());
+            }
+            self.try_again(&off, 2 * fleet::SILENCE, lock, look).await?;
+        }
+    }
+
+    async fn try_again(
+        &self,
+        nodes: &[Node],
+        retry_for: Duration,
+        lock: bool,
+        look: &mut Readings,
+    ) -> Result<(), Failure> {
+        look.missed.retain(|name, _| nodes.iter().all(|node| node.name != *name));
+        let options = fleet::Options { retry_for, ..self.fleet_options() };
+        let busy = self.look_at(nodes, &options, lock, look).await?;
         look.missed.extend(busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner))));
         Ok(())
     }
