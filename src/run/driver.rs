@@ -63,6 +63,14 @@ pub(crate) async fn run(common: &Common, request: Request<'_>, goal: Goal) -> Re
     let Request { inventory, choices, edit, before, loss } = request;
     let common = &common.with_one_plan();
     let applies = goal == Goal::Apply;
+    let is_whole = edit.is_none() && choices.limit.is_none();
+    // Other runs could start services without their data.
+    if is_whole
+        && loss.nodes.is_empty()
+        && let Some(open) = Loss::unfinished(common, inventory, &[])?.finding()
+    {
+        return Err(Failure::new(exit::REFUSED, &open.message).help(open.help()));
+    }
     let command = match goal {
         Goal::Plan { .. } => Command::Plan,
         Goal::Apply if !loss.nodes.is_empty() => Loss::command(),
@@ -92,6 +100,9 @@ pub(crate) async fn run(common: &Common, request: Request<'_>, goal: Goal) -> Re
     }
     if flow.halt.is_none() {
         flow.halt = apply(&mut flow, &mut agenda).await;
+    }
+    if is_whole && agenda.has_replaced_lost_nodes() && !flow.run.stop.is_asked() {
+        Loss::finish(common);
     }
     if !flow.run.choices.hosts_only {
         restoring::report_unfinished(&mut flow);

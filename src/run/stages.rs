@@ -96,8 +96,9 @@ impl Stage {
             FirstLogin | CopiedCards | Swarm | FloatingAddresses | LastHooks => Vec::new(),
             // These only finish what other stages have begun.
             Data | EndOfRestore | FirstTasks | Standbys | FirstBackups | LateImages => Vec::new(),
-            // `skep node lost` has named their work.
-            LostMembers | LostData => Vec::new(),
+            LostData => lost_nodes::plan_restores(agenda),
+            // `skep node lost` has named its work.
+            LostMembers => Vec::new(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! `skep node lost`: gives all work of lost nodes to the others.
 //!
 //! A first run has the old inventory. It asks, stops what the nodes still do, and gives the swarm a leader. Then the inventory is
-//! written, and the stages do the rest. They need only the names of the lost nodes, so the same command carries on after a kill.
+//! written, and the stages do the rest. After a kill, the same command carries on with the saved [`Loss`].
 
 mod certainty;
 mod last_copy;
@@ -88,7 +88,10 @@ pub(crate) async fn run(common: &Common, arguments: &Arguments) -> Result<u8, Fa
     gone.extend(arguments.to.clone());
     known_nodes(&inventory, &gone, |unknown| format!("the inventory has no node `{unknown}`"))?;
 
-    let mut loss = Loss { nodes: arguments.nodes.clone(), words: arguments.words(), ..Loss::default() };
+    let mut loss =
+        Loss { words: arguments.words(), ..Loss::unfinished(common, &inventory, &arguments.nodes)? };
+    loss.nodes.retain(|node| !arguments.nodes.contains(node));
+    loss.nodes.extend_from_slice(&arguments.nodes);
     if !listed.is_empty() {
         let run =
             Run::begin(common, &inventory, choices(common, &Default::default()), Loss::command(), true)?;
@@ -160,15 +163,16 @@ async fn give_up(
         return Ok(None);
     }
 
-    loss.heirs.clone_from(&succession.heirs);
-    loss.machines = flow
-        .run
-        .nodes(|node| lost.contains(node))
-        .iter()
-        .map(|node| Machine::of(&flow.view(), node, jiff::Timestamp::now()))
-        .collect();
+    loss.heirs.extend(succession.heirs.clone());
+    // After a kill, the other nodes may no longer know the old swarm.
+    for node in
+        flow.run.nodes(|node| lost.contains(node) && loss.machines.iter().all(|known| known.name != *node))
+    {
+        loss.machines.push(Machine::of(&flow.view(), &node, jiff::Timestamp::now()));
+    }
     let projects = catalog.swarm.members.iter().flat_map(Note::on_member);
-    loss.stopped = projects.map(|note| (note.name.clone(), stopped(&note).cloned().collect())).collect();
+    loss.stopped.extend(projects.map(|note| (note.name.clone(), stopped(&note).cloned().collect())));
+    loss.save(common)?;
     Box::pin(last_copy::save_and_stop(flow, &succession)).await;
     Box::pin(rescue.carry_out(flow, &succession)).await?;
     if !flow.is_well() {

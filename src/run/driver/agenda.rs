@@ -14,6 +14,7 @@ use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::{self, Stacks};
 use crate::run::stages::lost_nodes::Loss;
+use crate::run::stages::{Need, Stage};
 
 #[derive(Default)]
 pub(in crate::run) struct Agenda {
@@ -32,6 +33,8 @@ pub(in crate::run) struct Agenda {
     /// Whether a new member has not got the image of a global service.
     pub(in crate::run) lacks_images: bool,
     pub(in crate::run) loss: Loss,
+    /// Whether services of lost nodes are deployed stopped, which only this run knows.
+    pub(in crate::run) holds_back: bool,
     /// The shares whose new servers have got their files.
     pub(in crate::run) arrived_shares: BTreeSet<String>,
     /// The backups of data that have come to another node. No service waits for them.
@@ -53,6 +56,12 @@ impl Agenda {
             stacks.check_for_serve(inventory)?;
         }
         Ok(Self { stacks, ..Self::default() })
+    }
+
+    /// Whether `skep up` could do the rest. A stack that fails for its own reasons must not keep the loss open.
+    pub(super) fn has_replaced_lost_nodes(&self) -> bool {
+        let is_done = |stage| self.outcomes.meet(&[Need::Done(stage)]);
+        is_done(Stage::LostData) && (is_done(Stage::Stacks) || !self.holds_back)
     }
 
     pub(in crate::run) fn include_followers(&self, choices: &mut Choices) {

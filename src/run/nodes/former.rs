@@ -14,6 +14,7 @@ use skep_plan::former::{LABEL, Machine, Machines};
 
 use super::connections::Connections;
 use super::read_hosts::GLANCE;
+use crate::run::stages::lost_nodes::Loss;
 use crate::run::{Fleet, Run};
 
 const CHECK: &str = "whether an old machine boots again";
@@ -58,7 +59,7 @@ pub(crate) async fn change(connections: Connections<'_>, edit: impl FnOnce(&mut 
     }
 }
 
-/// What those machines do that are on again.
+/// What those machines do that are on again, after a loss that is not finished.
 pub(crate) async fn findings(run: &Run<'_>, fleet: &Fleet) -> Vec<Finding> {
     let known = run.unread.note(CHECK, Machines::of(&run.view(fleet))).unwrap_or_default().machines;
     let watched = known.iter().filter(|machine| machine.is_watched(Timestamp::now()));
@@ -66,7 +67,9 @@ pub(crate) async fn findings(run: &Run<'_>, fleet: &Fleet) -> Vec<Finding> {
         Ok(host) => machine.finding(&host),
         Err(fault) => Some(machine.unread(&fault)),
     };
-    join_all(watched.map(look)).await.into_iter().flatten().collect()
+    let loss = Loss::unfinished(run.common, run.inventory, &[]).map_err(|failure| failure.text());
+    let unfinished = run.unread.note("whether a loss is finished", loss).and_then(|loss| loss.finding());
+    unfinished.into_iter().chain(join_all(watched.map(look)).await.into_iter().flatten()).collect()
 }
 
 /// None if it is off. Another device may have its address by now, so a host with an unknown key counts as off too.

@@ -1,17 +1,24 @@
 //! `skep stack stop` and `skep stack start`.
 
+use std::collections::BTreeSet;
+
 use skep_base::words::list;
+use skep_docker::{Spec, SwarmSnapshot};
 use skep_event::Command;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_gate::{Origin, Wish};
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::local_files::local_volumes;
 
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
+use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::stack::compose::commands;
 use crate::run::stack::compose::select::Selection;
 use crate::run::stack::options::Services;
 use crate::run::stack::select;
+use crate::run::volume::catalog;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{execute, exit, gate};
 
@@ -29,6 +36,10 @@ pub(crate) async fn run(common: &Common, arguments: &Services, wish: Wish) -> Re
         change.planned.shown.stack.clone_from(&arguments.stack);
     }
     let connections = flow.connections();
+    if wish == Wish::Start {
+        let specs = Vec::from_iter(change.planned.work.iter().map(|work| work.spec.clone()));
+        change.planned.shown.warnings.extend(Box::pin(empty_volumes(connections, &specs, &swarm)).await);
+    }
     let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
     let replace = async |executor: &StackExecutor<'_>| executor.replace(None).await;
     let went_well = match flow.agree_on_services(DO_THIS, decision) {
@@ -38,6 +49,21 @@ pub(crate) async fn run(common: &Common, arguments: &Services, wish: Wish) -> Re
         None => false,
     };
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+}
+
+/// The data of a stopped service may have been lost with their node.
+async fn empty_volumes(
+    connections: Connections<'_>,
+    specs: &[Spec],
+    swarm: &SwarmSnapshot,
+) -> Option<Finding> {
+    let names = BTreeSet::from_iter(specs.iter().flat_map(local_volumes));
+    let mut names = Vec::from_iter(names.into_iter().map(str::to_owned));
+    names.first()?;
+    let catalog = catalog::for_deployment(connections, swarm, &names, specs).await;
+    names.retain(|name| catalog.volumes.values().flatten().all(|own| own.name != *name));
+    let message = format!("no node that answers has {}, so that may start empty", list(&names));
+    (!names.is_empty()).then(|| Finding::warning(message).remedy("`skep volume ls` shows copies and backups"))
 }
 
 /// The failure of a restart if all its services are stopped.

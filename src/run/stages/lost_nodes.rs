@@ -1,12 +1,13 @@
 //! The stages for nodes that `skep node lost` has taken out of the inventory. They do nothing in other runs.
 
+mod loss;
+
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_base::words::list;
 use skep_docker::Availability;
-use skep_event::Command;
-use skep_inventory::model::NodeName;
+use skep_event::part::{Intention, Part};
 use skep_plan::cluster::waits;
-use skep_plan::former::Machine;
 use skep_plan::loss::swarm;
 use skep_plan::plan::backup::{self, BackupAction};
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
@@ -15,32 +16,15 @@ use skep_volumes::estate::{Estate, Needs};
 use skep_volumes::restore::{self, Restore};
 use skep_wait::Wait;
 
+pub(crate) use self::loss::Loss;
 use super::restoring;
-use crate::run::driver::{Agenda, Outcome};
+use crate::run::driver::{Agenda, Outcome, Planned};
 use crate::run::execute;
 use crate::run::nodes::{former, settle};
 use crate::run::volume::backups::Backups;
 use crate::run::volume::restore::{Selection, choose};
 use crate::run::volume::{self, catalog};
 use crate::run::workflow::{DO_THIS, Workflow};
-
-/// The lost nodes. A run that carries on after a kill knows only their names.
-#[derive(Default)]
-pub(crate) struct Loss {
-    pub(crate) nodes: Vec<NodeName>,
-    /// What the user has typed after the command.
-    pub(crate) words: Vec<String>,
-    pub(crate) heirs: BTreeMap<NodeName, NodeName>,
-    pub(crate) machines: Vec<Machine>,
-    /// The keys of the stopped services of each project.
-    pub(crate) stopped: BTreeMap<String, BTreeSet<String>>,
-}
-
-impl Loss {
-    pub(crate) fn command() -> Command {
-        Command::Other("node lost".to_owned())
-    }
-}
 
 /// Takes their records out of the swarm.
 pub(super) async fn forget(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
@@ -54,6 +38,17 @@ pub(super) async fn forget(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome 
     let is_done = execute::whole(flow, plan).await;
     flow.look_again().await;
     Outcome::of(is_done)
+}
+
+/// The line for the question of a run that carries on after a kill.
+pub(super) fn plan_restores(agenda: &Agenda) -> Vec<Planned> {
+    let lost = &agenda.loss.nodes;
+    let title = format!(
+        "restore what is still missing of {}; a service whose data have no copy stays down",
+        list(lost)
+    );
+    let line = Part::Intended(Intention::new("data", Vec::new(), title));
+    Vec::from_iter((!lost.is_empty()).then_some(Planned::Foreseen(line)))
 }
 
 /// Restores their volumes where these are needed. One that fails does not stop the others.
@@ -84,6 +79,8 @@ pub(super) async fn restore_data(flow: &mut Workflow<'_>, agenda: &mut Agenda) -
     };
     agenda.stacks.stop(&estate.held_back());
     flow.run.arriving = arriving_projects(flow, &estate, &agenda.loss);
+    agenda.holds_back =
+        !estate.held_back().is_empty() || flow.run.arriving.values().any(|keys| !keys.is_empty());
 
     let wanted = &Restore::default();
     let mut backups = Backups::new(flow.connections(), catalog, *target);

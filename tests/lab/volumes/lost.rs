@@ -204,6 +204,21 @@ fn from_backup() {
     home.welcomes_back("n1");
 }
 
+/// Kills a command when a step with these words begins.
+fn kill_at(bench: &Bench, command: &str, moment: &str) {
+    let mut run = bench.start(&Vec::from_iter(command.split(' ').chain(["--yes", "--json"])));
+    let mut events = BufReader::new(run.stdout.take().unwrap())
+        .lines()
+        .map(Result::unwrap)
+        .inspect(|event| println!("{event:.300}"));
+    assert!(
+        events.any(|event| event.contains("step_started") && event.contains(moment)),
+        "no step: {moment}"
+    );
+    run.kill().unwrap();
+    run.wait().unwrap();
+}
+
 fn two_at_once() {
     let mut home = Home::new("manager", "n2", ", holders: [n1]");
     let before = home.back_up();
@@ -211,17 +226,7 @@ fn two_at_once() {
     home.switch_off("n4");
     skep(&home.bench, "node lost n2").exits(6).prints("skep node lost n2 n4");
     for moment in ["start the swarm", "firewall", "put the files into", "note that it has the real copy"] {
-        let mut run = home.bench.start(&["node", "lost", "n2", "n4", "--yes", "--json"]);
-        let mut events = BufReader::new(run.stdout.take().unwrap())
-            .lines()
-            .map(Result::unwrap)
-            .inspect(|event| println!("{event:.300}"));
-        assert!(
-            events.any(|event| event.contains("step_started") && event.contains(moment)),
-            "no step: {moment}"
-        );
-        run.kill().unwrap();
-        run.wait().unwrap();
+        kill_at(&home.bench, "node lost n2 n4", moment);
     }
     home.run("node lost n2 n4");
     home.has_all_back(&before, 0);
@@ -268,12 +273,23 @@ fn without_copies() {
     skep(bench, "up").exits(0);
     bench.lab().stop_node("n1").unwrap();
 
-    skep(bench, "node lost n1").exits(0).prints("`skep stack start web_gone` starts it without those data");
+    bench.skep(&["node", "lost", "n1"]).prints("`skep stack start web_gone` starts it without those data");
+    kill_at(bench, "node lost n1", "skep.node=n2");
+    skep(bench, "status").exits(1).prints("`skep node lost n1`");
+    skep(bench, "up").exits(6).says("`skep node lost n1`");
+    skep(bench, "node lost n1").exits(0).never("error");
+    skep(bench, "status").exits(0);
     skep(bench, "plan --exit-code").exits(0);
     store::shows(bench, "n2", "web_kept", "old");
     assert_eq!(bench.on("n2", "docker service ps -q web_gone"), "");
-    skep(bench, "stack start web_gone").exits(0);
+    skep(bench, "stack start web_gone").exits(0).prints("may start empty");
     store::shows(bench, "n2", "web_gone", "fresh");
+
+    bench.lab().start_node("n1").unwrap();
+    bench.awake(&["n1"]);
+    bench.succeeds_on("n1", "docker node ls && mkdir /var/lib/docker/swarm.skep-old && touch /var/lib/docker/swarm.skep-old/state.json");
+    skep(bench, "status").exits(1).prints("the old machine of n1 is on again");
+    skep(bench, &format!("node rm {} --purge", bench.address("n1"))).exits(0);
 }
 
 fn on_purpose() {

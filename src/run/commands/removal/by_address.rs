@@ -77,7 +77,7 @@ async fn purge_beside(home: &Workflow<'_>, word: &NodeName) -> Result<u8, Failur
 pub(super) fn spare_old_swarm(flow: &mut Workflow<'_>) {
     for host in flow.fleet.hosts.values_mut() {
         if let Some(Ok(Observed::Footprint(footprint))) = host.observed.get_mut(&Key::Footprint(())) {
-            footprint.files.retain(|path, _| !path.ends_with("swarm.skep-old"));
+            footprint.files.retain(|path, _| !path.to_string_lossy().contains("/swarm.skep-old"));
         }
     }
 }
