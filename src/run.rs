@@ -72,6 +72,8 @@ pub(crate) struct Run<'a> {
     unread: Unread,
     /// The paths that the stacks bind writable. They are read if a placed file differs.
     written_paths: std::sync::OnceLock<Vec<PathBuf>>,
+    /// None outside of a checkout.
+    tracked: std::sync::OnceLock<Option<stack::served::Tracked>>,
     /// Kept for the whole run, so that the user is asked once for each passphrase and password.
     identities: Arc<Identities>,
     /// The state of the inventory file that this run follows.
@@ -226,6 +228,7 @@ impl<'a> Run<'a> {
             downloads,
             unread: Unread::default(),
             written_paths: Default::default(),
+            tracked: Default::default(),
             identities: Arc::new(
                 Identities::from_env()
                     .with_penalties_in(this_computer::folder("XDG_CACHE_HOME", ".cache").join("penalties")),
@@ -290,7 +293,7 @@ impl<'a> Run<'a> {
     }
 
     /// Whether a node is off on purpose.
-    fn is_away(&self, node: &NodeName) -> bool {
+    pub(crate) fn is_away(&self, node: &NodeName) -> bool {
         self.away.get().is_some_and(|away| away.contains(node))
     }
 

@@ -4,6 +4,7 @@ pub mod compose_file;
 pub mod folder;
 pub mod log;
 pub mod placed;
+pub mod read;
 mod site;
 pub mod store;
 #[cfg(test)]
@@ -47,8 +48,8 @@ impl Home {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
-    /// Returns a [`folder::FolderState`] with these paths, each with the size of the user's version.
-    Read(Home, BTreeMap<PathBuf, u64>),
+    /// Returns a [`read::Answer`].
+    Read(Vec<read::Question>),
     /// Returns the [`folder::SmallFiles`] at a path.
     Fetch(Home, PathBuf),
     /// Returns why Compose refuses this text of a compose file, if it does.
@@ -75,8 +76,7 @@ pub enum Request {
     KeepPlaced(BTreeMap<PathBuf, String>),
     /// Fails unless these volumes and folders have room for so many bytes.
     CheckRoom(Vec<(String, u64)>),
-    /// Whether the system disk is failing.
-    Disk,
+
     /// Makes the folder with this owner, unless it exists.
     MakeFolder(Home, folder::Owner),
     /// Prints an archive of a volume or folder, and no result. Each further byte of the input asks for one [`PIECE`].
@@ -98,7 +98,7 @@ pub(crate) fn run() -> io::Result<()> {
     let host = &Host::real();
     let store = |project| Store { host, project };
     let answer = match &serde_json::from_slice(&line)? {
-        Request::Read(home, paths) => json(folder::read(host, home, paths)),
+        Request::Read(questions) => json(Ok(read::answer(host, questions))),
         Request::Fetch(home, path) => json(folder::small_files(host, home, path)),
         Request::Check(text) => json(compose_file::check(host, text)),
         Request::Save(project, files) => json(store(project).save(files)),
@@ -113,7 +113,6 @@ pub(crate) fn run() -> io::Result<()> {
         Request::KeepPlaced(sums) => json(crate::resource::tree::note_written(host, sums)),
         Request::CheckRoom(sizes) => json(carry::check_room(host, sizes)),
         Request::MakeFolder(home, owner) => json(folder::make(host, home, *owner)),
-        Request::Disk => json(Ok(crate::host::failing::of_disks(host))),
         Request::Pack(name) => return carry::pack(host, name, &mut input, streams.output),
         Request::Unpack(name) => json(carry::unpack(host, name, &mut input)),
         Request::Arrive(name, labels) => json(carry::arrive(host, name, labels)),

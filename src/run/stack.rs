@@ -17,6 +17,7 @@ pub(crate) mod outdated;
 mod own_files;
 pub(super) mod plugins;
 pub(crate) mod project;
+pub(crate) mod read_ahead;
 pub(crate) mod remove;
 mod rivals;
 pub(crate) mod rollback;
@@ -25,6 +26,8 @@ pub(crate) mod served;
 pub(crate) mod spread;
 pub(crate) mod stop;
 pub(crate) mod switch;
+mod together;
+mod turn;
 pub(crate) mod volumes;
 mod wanted;
 

@@ -5,6 +5,7 @@ mod contents;
 mod databases;
 mod failing;
 mod folders;
+mod full_home;
 mod history;
 mod holders;
 mod house;
@@ -76,7 +77,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("databases_outlast_power_cuts_16_to_20", || power_cuts::run(15..20)),
         ("a_bad_update_has_one_way_back_whatever_is_pushed", before_update::after_pushes),
     ];
-    [own, failing::trials(), lost::trials()].concat()
+    [own, failing::trials(), lost::trials(), full_home::trials()].concat()
 }
 
 /// The section `backup` for the NAS, with more keys.

@@ -73,7 +73,7 @@ fn each_command_with_a_plan_has_a_case() {
     for command in commands
         .iter()
         .map(ToString::to_string)
-        .chain(["node lost", "node away", "stack stop"].map(str::to_owned))
+        .chain(["node lost", "node away", "stack stop", "stack start"].map(str::to_owned))
     {
         assert!(
             SCENES.iter().flat_map(Scene::cases).any(|case| case.command.starts_with(&command)),

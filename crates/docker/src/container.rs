@@ -23,7 +23,7 @@ states! {
 }
 
 /// An item of `/containers/json`.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Container {
     id: String,
     name: String,

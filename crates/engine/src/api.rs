@@ -19,6 +19,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
 use super::error::redact;
+use super::pipeline::{Answer, Answers};
 use super::transport::{Relay, Stream};
 use super::{Error, TimeLimits};
 
@@ -30,6 +31,7 @@ const LOGIN: &str = "X-Registry-Auth";
 pub struct Api {
     pub(super) relay: Arc<Relay>,
     pub(super) limits: TimeLimits,
+    pub(super) ahead: Arc<Answers>,
 }
 
 impl Api {
@@ -39,7 +41,11 @@ impl Api {
         Dialing: Future<Output = io::Result<S>> + Send + 'static,
     {
         let dial = move || dial().map_ok(|stream| Box::new(stream) as Box<dyn Stream>).boxed();
-        Self { relay: Arc::new(Relay::new(Arc::new(dial))), limits: TimeLimits::default() }
+        Self {
+            relay: Arc::new(Relay::new(Arc::new(dial))),
+            limits: TimeLimits::default(),
+            ahead: Arc::default(),
+        }
     }
 
     /// The same engine through a relay of its own, for an answer that does not end.
@@ -53,7 +59,10 @@ impl Api {
     /// # Errors
     /// If the engine does not answer, or refuses.
     pub async fn get(&self, doing: &'static str, path: &str) -> Result<Value, Error> {
-        self.json(doing, request(Method::GET, path, None, None)).await
+        match self.ahead.take(path, None) {
+            Some(answer) => answer.json(doing),
+            None => self.json(doing, request(Method::GET, path, None, None)).await,
+        }
     }
 
     /// Sends a POST request.
@@ -67,7 +76,10 @@ impl Api {
         body: &Value,
         login: Option<&SecretString>,
     ) -> Result<Value, Error> {
-        self.json(doing, request(Method::POST, path, Some(body), login)).await
+        match self.ahead.take(path, Some(body)) {
+            Some(answer) => answer.json(doing),
+            None => self.json(doing, request(Method::POST, path, Some(body), login)).await,
+        }
     }
 
     /// Sends a DELETE request. It is not an error if the object is already gone.
@@ -122,10 +134,7 @@ impl Api {
     }
 
     pub(super) async fn json(&self, doing: &'static str, request: BollardRequest) -> Result<Value, Error> {
-        match self.text(doing, request).await?.as_str() {
-            "" => Ok(Value::Null),
-            text => serde_json::from_str(text).map_err(|error| Error::answer(doing, &error.to_string())),
-        }
+        json(doing, self.text(doing, request).await?.as_bytes())
     }
 
     /// Sends a request and returns the answer as it is.
@@ -150,11 +159,33 @@ impl Api {
         if is_expected(&answer.status()) {
             return Ok(answer);
         }
-        let (status, body) = (answer.status().as_u16(), self.body(doing, answer).await?);
-        let json = serde_json::from_slice::<Value>(&body).unwrap_or_default();
-        let message =
-            json["message"].as_str().map_or(String::from_utf8_lossy(&body), |text| text.trim().into());
-        Err(Error::Refused { doing, status, message: redact(&skep_base::fetch::without_web_page(&message)) })
+        Err(refusal(doing, answer.status(), &self.body(doing, answer).await?))
+    }
+}
+
+impl Answer {
+    fn json(self, doing: &'static str) -> Result<Value, Error> {
+        if !self.status.is_success() {
+            return Err(refusal(doing, self.status, &self.body));
+        }
+        json(doing, &self.body)
+    }
+}
+
+fn json(doing: &'static str, body: &[u8]) -> Result<Value, Error> {
+    if body.is_empty() {
+        return Ok(Value::Null);
+    }
+    serde_json::from_slice(body).map_err(|error| Error::answer(doing, &error.to_string()))
+}
+
+fn refusal(doing: &'static str, status: StatusCode, body: &[u8]) -> Error {
+    let json = serde_json::from_slice::<Value>(body).unwrap_or_default();
+    let message = json["message"].as_str().map_or(String::from_utf8_lossy(body), |text| text.trim().into());
+    Error::Refused {
+        doing,
+        status: status.as_u16(),
+        message: redact(&skep_base::fetch::without_web_page(&message)),
     }
 }
 

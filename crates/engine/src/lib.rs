@@ -16,6 +16,7 @@ mod exec;
 mod images;
 mod keys;
 mod manager;
+mod pipeline;
 
 mod pause;
 mod plugins;

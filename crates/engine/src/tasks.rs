@@ -7,6 +7,9 @@ use skep_stack::recovery::{self, Running};
 
 use super::{Api, Engine, Error};
 
+/// Its filter is `{"scope":["swarm"]}`.
+const SWARM_NETWORKS: &str = "/networks?filters=%7B%22scope%22%3A%5B%22swarm%22%5D%7D";
+
 impl Api {
     /// Lists the services, tasks and members. The engine must be a manager.
     pub async fn task_snapshot(&self) -> Result<SwarmSnapshot, Error> {
@@ -40,8 +43,13 @@ impl Api {
 
     /// The networks of the swarm.
     pub async fn swarm_networks(&self) -> Result<Vec<Network>, Error> {
-        let path = format!("/networks?filters={}", super::query(r#"{"scope":["swarm"]}"#));
-        self.objects("list the networks", &path).await
+        self.objects("list the networks", SWARM_NETWORKS).await
+    }
+
+    /// Reads all lists of the swarm, as [`Self::having_read`] does.
+    #[doc(hidden)]
+    pub async fn having_read_swarm(&self) -> Self {
+        self.having_read(&[SWARM_NETWORKS, "/configs", "/secrets", "/services", "/tasks", "/nodes"]).await
     }
 
     /// Reads a list of objects of one kind.

@@ -89,8 +89,13 @@ impl Relay {
         Ok(response)
     }
 
+    /// A new connection without a client for HTTP.
+    pub(super) async fn stream(&self) -> io::Result<Box<dyn Stream>> {
+        (self.dial)().await
+    }
+
     async fn dial(&self) -> Result<SendRequest<Body>, ApiError> {
-        let stream = (self.dial)().await?;
+        let stream = self.stream().await?;
         let (relay, connection) = http1::handshake(TokioIo::new(stream)).await?;
         // This task ends when the relay is dropped or breaks. The request that fails gets the error.
         tokio::spawn(connection.with_upgrades());

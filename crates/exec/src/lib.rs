@@ -9,6 +9,7 @@ pub mod download;
 pub mod fleet;
 pub mod overlay;
 pub mod scheduler;
+pub mod together;
 
 pub use crate::fleet::connect::connect_unless_silent;
 

@@ -210,6 +210,11 @@ impl<P> Allowed<P> {
 }
 
 impl Allowed<StackChange> {
+    /// Leaves the services of these stacks to their own plans, which are executed at the same time.
+    pub fn runs_beside(&mut self, stacks: BTreeSet<String>) {
+        self.verdict.expected.other_stacks = stacks;
+    }
+
     /// Whether another run has made this service since the check, and it has the files of `new`.
     pub fn is_overtaken_by(&self, other: &Service, new: &Spec) -> bool {
         let is_planned = self.planned.work.iter().any(|work| work.name() == other.name());

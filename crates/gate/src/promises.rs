@@ -32,6 +32,8 @@ pub struct Expectations {
     pub(crate) fates: BTreeMap<String, Fate>,
     /// The services that may get another node.
     pub(crate) may_move: BTreeSet<String>,
+    /// The stacks that other plans change and compare at the same time.
+    pub(crate) other_stacks: BTreeSet<String>,
     pub(crate) layout: Layout,
 }
 
@@ -66,7 +68,8 @@ impl Expectations {
 
     fn promise(&self, service: &Service, swarm: &SwarmSnapshot) -> Option<Promise> {
         let fate = self.fates.get(service.name()).copied().unwrap_or_default();
-        if fate == Fate::NotCompared || service.spec().is_job() {
+        let is_of_other_plan = service.labels().stack().is_some_and(|it| self.other_stacks.contains(it));
+        if fate == Fate::NotCompared || is_of_other_plan || service.spec().is_job() {
             return None;
         }
         let tasks: Vec<Task> = running_tasks(service, swarm).into_iter().cloned().collect();

@@ -27,6 +27,7 @@ pub mod local_files;
 pub mod login;
 pub mod networks;
 pub mod on_purpose;
+pub mod order;
 pub mod pins;
 pub mod placed;
 pub mod placement;

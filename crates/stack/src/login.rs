@@ -29,6 +29,12 @@ pub struct Logins {
 }
 
 impl Logins {
+    /// Whether both come from the same settings, so that one can stand for both.
+    #[doc(hidden)]
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.config == other.config && self.given == other.given && self.warnings() == other.warnings()
+    }
+
     /// Warns of the logins that could not be read.
     pub fn warnings(&self) -> Vec<Finding> {
         let help = "skep continues without this login; check it with `docker login`";

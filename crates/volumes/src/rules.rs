@@ -25,6 +25,7 @@ pub fn warnings(specs: &[Spec], swarm: &SwarmSnapshot, inventory: &Inventory) ->
             )
         }
         _ if all().flat_map(data_of).any(|used| std::path::Path::new(&used).starts_with(name)) => None,
+        _ if is_of_other_stack(name, specs, inventory) => None,
         _ => {
             let meant = free
                 .iter()
@@ -36,6 +37,13 @@ pub fn warnings(specs: &[Spec], swarm: &SwarmSnapshot, inventory: &Inventory) ->
         }
     };
     rules().filter_map(warning).collect()
+}
+
+/// That stack may come later in the same run, and its own plan judges the rule.
+fn is_of_other_stack(volume: &str, specs: &[Spec], inventory: &Inventory) -> bool {
+    let own = specs.first().and_then(|spec| spec.labels().stack());
+    let mut others = inventory.stacks.iter().filter(|stack| own != Some(&stack.name));
+    others.any(|stack| volume.starts_with(&format!("{}_", stack.name)))
 }
 
 /// Folders such as /srv make any two paths alike, so only the rest counts.

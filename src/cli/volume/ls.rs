@@ -53,6 +53,10 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
     let mut code = exit::OK;
     for node in flow.view().chosen().map(|node| &node.name).filter(|node| !catalog.volumes.contains_key(node))
     {
+        if flow.run.is_away(node) {
+            printer.note(&format!("{node} is away, so its volumes are not listed"));
+            continue;
+        }
         let why = flow.fleet.unreachable.get(node).map_or("its engine does not answer", |fault| &fault.cause);
         let unknown = Finding::of(
             node,

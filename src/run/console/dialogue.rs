@@ -33,6 +33,12 @@ struct State {
     is_outline: bool,
 }
 
+impl State {
+    fn covers(&self, part: &Part) -> bool {
+        self.agreement.covers(part) || (self.is_outline && !removes_service(part))
+    }
+}
+
 /// The answer to the first question.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Answer {
@@ -61,6 +67,11 @@ impl Common {
     /// Whether the user has said no to the whole plan.
     pub(crate) fn is_declined(&self) -> bool {
         self.dialogue.as_ref().is_some_and(|dialogue| locked(&dialogue.state).answer == Answer::No)
+    }
+
+    /// Whether the user would get a question about this part.
+    pub(crate) fn would_ask(&self, part: &Part) -> bool {
+        !self.yes && self.dialogue.as_ref().is_none_or(|dialogue| !locked(&dialogue.state).covers(part))
     }
 
     /// Passes a cue on, if there is a dialogue.
@@ -106,9 +117,7 @@ impl Dialogue {
     pub(crate) fn allows(&self, ask: impl FnOnce() -> bool) -> bool {
         let mut state = locked(&self.state);
         let current = state.current.take();
-        let is_covered = current
-            .as_ref()
-            .is_some_and(|part| state.agreement.covers(part) || (state.is_outline && !removes_service(part)));
+        let is_covered = current.as_ref().is_some_and(|part| state.covers(part));
         match state.answer {
             Answer::No => return false,
             Answer::Yes if is_covered => return true,

@@ -1,14 +1,17 @@
 //! Finds out which image a name stands for: from `skep image push`, the bundle, a manager, or this computer.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ptr::from_ref;
 
 use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
 use skep_base::fetch::Cause;
 use skep_base::words::list;
 use skep_docker::{Member, SwarmSnapshot};
 use skep_engine::Api;
 use skep_exec::apply::stack::{self, Manager, Resolve};
 use skep_exec::download::{Mode, Origin, Registries, versions};
+use skep_exec::together::images_with_logins;
 use skep_http::Repository;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
@@ -24,16 +27,73 @@ use super::{ask_engines, reach, store, stored, unchanged};
 use crate::run::Run;
 use crate::run::nodes::connections::Connections;
 
-/// Resolves the images of a stack. The warning is for plans in which a service gets a local name. `of_project` are the
-/// images on the node of a Compose project.
-pub(crate) async fn resolve(
+/// For how many stacks this computer asks registries at the same time.
+const AT_ONCE: usize = 32;
+
+/// The images of one stack.
+#[derive(Clone, Copy)]
+pub(crate) struct Question<'a> {
+    pub(crate) stack: &'a Stack,
+    /// The images on the node of a Compose project.
+    pub(crate) of_project: &'a [Stored],
+    pub(crate) when: Resolve,
+    pub(crate) logins: &'a Logins,
+}
+
+/// What their names stand for.
+pub(crate) struct Found {
+    images: Images,
+    /// Those that the node of a project has.
+    present: Images,
+}
+
+impl Found {
+    /// Chooses their sources. The warning is for plans in which a service gets a local name.
+    pub(crate) async fn fit(
+        mut self,
+        connections: Connections<'_>,
+        stack: (&Stack, &SwarmSnapshot),
+        logins: &Logins,
+    ) -> (Images, Option<Finding>) {
+        let warning = fit_to_nodes(connections, stack, &mut self.images, logins).await;
+        self.images.extend(self.present);
+        (self.images, warning)
+    }
+}
+
+/// Asks about the images of all stacks together. The answers have the order of the questions.
+pub(crate) async fn look_up(
     connections: Connections<'_>,
     manager: &Manager,
-    (stack, swarm): (&Stack, &SwarmSnapshot),
-    of_project: &[Stored],
-    when: Resolve,
-    logins: &Logins,
-) -> (Images, Option<Finding>) {
+    swarm: &SwarmSnapshot,
+    questions: &[Question<'_>],
+) -> Vec<Found> {
+    let first = questions.iter().map(|question| without_engine(connections, manager, swarm, *question));
+    let first: Vec<_> = stream::iter(first).buffered(AT_ONCE).collect().await;
+    let mut open = BTreeMap::new();
+    for (question, (_, names)) in questions.iter().zip(&first) {
+        // Stacks with the same logins share one value.
+        open.extend(names.iter().map(|name| ((*name, from_ref(question.logins)), (*name, question.logins))));
+    }
+    let answers = images_with_logins(manager, &Vec::from_iter(open.values().copied())).await;
+    let answers = &BTreeMap::from_iter(open.into_keys().zip(answers));
+    let rest = questions.iter().zip(first).map(|(question, (mut found, names))| async move {
+        for name in names {
+            found.images.insert(name.to_owned(), answers[&(name, from_ref(question.logins))].clone());
+        }
+        complete(connections, manager, swarm, &mut found.images, question.logins).await;
+        found
+    });
+    stream::iter(rest).buffered(AT_ONCE).collect().await
+}
+
+/// Also returns the names about which the manager has to ask.
+async fn without_engine<'a>(
+    connections: Connections<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+    Question { stack, of_project, when, logins }: Question<'a>,
+) -> (Found, Vec<&'a str>) {
     let (mut images, mut others) = (Images::new(), Vec::new());
     for name in stack::to_resolve(stack, swarm, when) {
         if let Some((_, pushed)) = pushed::find(swarm, name) {
@@ -50,7 +110,17 @@ pub(crate) async fn resolve(
         Box::pin(unchanged::on_node(connections, manager, of_project, others.clone(), logins)).await;
     images.extend(Box::pin(unchanged::in_swarm(connections, manager, (stack, swarm), &others, logins)).await);
     others.retain(|name| !images.contains_key(*name) && !present.contains_key(*name));
-    images.extend(stack::images(manager, &others, logins).await);
+    (Found { images, present }, others)
+}
+
+/// Adds what the manager has not found out.
+async fn complete(
+    connections: Connections<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+    images: &mut Images,
+    logins: &Logins,
+) {
     for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
         let runs = swarm.services.iter().any(|one| one.spec().image().ends_with(&found.digest));
         if lacks_platforms(found) && found.source == ImageSource::Registry && !runs {
@@ -60,10 +130,7 @@ pub(crate) async fn resolve(
             }
         }
     }
-    ask_from_here(connections, manager, &mut images, logins).await;
-    let warning = fit_to_nodes(connections, (stack, swarm), &mut images, logins).await;
-    images.extend(present);
-    (images, warning)
+    ask_from_here(connections, manager, images, logins).await;
 }
 
 fn lacks_platforms(found: &Resolved) -> bool {
@@ -85,11 +152,16 @@ async fn here(run: &Run<'_>, origin: &Origin, digest: &str) -> Result<Resolved, 
     Ok(Resolved { digest: digest.to_owned(), platforms, source: ImageSource::Controller })
 }
 
-pub(super) async fn registries(connections: Connections<'_>, manager: &Manager) -> Registries {
+pub(crate) async fn registries(connections: Connections<'_>, manager: &Manager) -> Registries {
+    if let Some(known) = &connections.access.ahead.borrow().registries {
+        return known.clone();
+    }
     let session =
         connections.run.inventory.managers().find_map(|node| connections.fleet.sessions.get(&node.name));
-    let info = connections.run.unread.note("the mirrors of registries", manager.api().info().await);
-    Registries::of_engine(&info.unwrap_or_default()).with_certificates_of(session).await
+    let (info, trusting) =
+        tokio::join!(manager.api().info(), Registries::default().with_certificates_of(session));
+    let info = connections.run.unread.note("the mirrors of registries", info);
+    trusting.with_engine(&info.unwrap_or_default())
 }
 
 /// Asks about the images that the manager cannot look up: the nodes may have no line.

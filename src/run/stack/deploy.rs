@@ -1,6 +1,7 @@
 //! `skep stack deploy` and `skep stack diff`: load, compare, show; then ask, deploy, wait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 use skep_docker::Member;
@@ -23,6 +24,7 @@ use skep_stack::plugins::{Plugin, missing};
 use skep_view::report::{Cue, Level, finding};
 
 use crate::run::failure::Failure;
+use crate::run::image::resolve::{Found, Question};
 use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
 use crate::run::nodes::connections::Connections;
@@ -31,6 +33,7 @@ use crate::run::stack::compose::deploy::Planner;
 use crate::run::stack::compose::work::ProjectWork;
 use crate::run::stack::compose::{self, select};
 use crate::run::stack::options::{Deploy, Diff, Files};
+use crate::run::stack::turn::Turn;
 use crate::run::stack::{folders, hosts, labels, plugins, project, served, switch};
 use crate::run::stages::restoring;
 use crate::run::volume::{before_update, standby};
@@ -46,6 +49,8 @@ pub(crate) struct Prepared<'a> {
 }
 
 enum Work<'a> {
+    /// All is as the files say, and runs.
+    Nothing,
     Swarm(Box<SwarmWork<'a>>),
     Project(Box<ProjectWork>),
 }
@@ -56,7 +61,7 @@ struct SwarmWork<'a> {
     change: Allowed<StackChange>,
     versions: Versions,
     contents: Contents,
-    logins: Logins,
+    logins: Rc<Logins>,
     transfers: Vec<Transfer>,
     /// The swarm that the plan was made for.
     before: SwarmSnapshot,
@@ -88,7 +93,20 @@ impl<'a> Prepared<'a> {
             )?;
         }
         let (shown, work) = Box::pin(planner.plan(resolve, options)).await?;
-        Ok(Self { shown, work: work.map(|work| Work::Project(work.into())) })
+        let work =
+            work.map(|work| if takes_time(&shown) { Work::Project(work.into()) } else { Work::Nothing });
+        Ok(Self { shown, work })
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        matches!(self.work, Some(Work::Nothing))
+    }
+
+    /// Leaves the services of these stacks out of its comparison, because their own deployments may go on meanwhile.
+    pub(super) fn runs_beside(&mut self, stacks: BTreeSet<String>) {
+        if let Some(Work::Swarm(work)) = &mut self.work {
+            work.change.runs_beside(stacks);
+        }
     }
 
     async fn for_swarm(
@@ -109,9 +127,8 @@ impl<'a> Prepared<'a> {
         let is_held = released.is_some();
         let observed = released.as_ref().unwrap_or(observed);
         let options = &Options { detach: options.detach || is_held, ..options.clone() };
-        let logins = Logins::of_user(|name| project.variables.get(name).cloned());
-        let (images, about_names) =
-            image::resolve::resolve(connections, manager, (wanted, observed), &[], resolve, &logins).await;
+        let (logins, found) = Box::pin(look_up(connections, manager, observed, read, resolve)).await;
+        let (images, about_names) = found.fit(connections, (wanted, observed), &logins).await;
         let (versions, contents) = match stack::versions(manager, project, wanted, observed).await {
             Ok(found) => found,
             Err(problems) => {
@@ -156,11 +173,38 @@ impl<'a> Prepared<'a> {
         }
         // An image that cannot get to a node is a problem too.
         let change = if shown.problems.is_empty() { decision.allowed() } else { None };
+        if change.is_some()
+            && !takes_time(&shown)
+            && skep_stack::compose::members(&wanted.name, observed).is_empty()
+        {
+            return Ok(Self { shown, work: Some(Work::Nothing) });
+        }
         let versions = deployment.facts.versions;
         let work =
             change.map(|change| SwarmWork { wanted, change, versions, contents, logins, transfers, before });
         Ok(Self { shown, work: work.map(|work| Work::Swarm(work.into())) })
     }
+}
+
+/// Whether it changes something, or waits for a service.
+pub(super) fn takes_time(plan: &StackPlan) -> bool {
+    !plan.is_empty() || !plan.unsettled.is_empty()
+}
+
+async fn look_up(
+    connections: Connections<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
+    (project, stack): &(Project, Stack),
+    when: Resolve,
+) -> (Rc<Logins>, Found) {
+    if let Some(known) = connections.access.ahead.borrow_mut().images.remove(&stack.name) {
+        return known;
+    }
+    let logins = Logins::of_user(|name| project.variables.get(name).cloned());
+    let question = Question { stack, of_project: &[], when, logins: &logins };
+    let found = image::resolve::look_up(connections, manager, swarm, &[question]).await.remove(0);
+    (logins.into(), found)
 }
 
 /// Adds what the nodes say about the services that a first plan changes.
@@ -225,8 +269,10 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
     let prepared =
         Prepared::make(flow.connections(), &manager, &observed, &read, files.resolve_image, &options, None)
             .await?;
-    let how =
-        DeployMode { sends_logins: arguments.with_registry_auth.unwrap_or(true), limit: arguments.timeout };
+    let how = DeployMode {
+        sends_logins: arguments.with_registry_auth.unwrap_or(true),
+        ..DeployMode::alone(arguments.timeout)
+    };
     let code = match carry_out(&flow, &manager, &prepared, how).await {
         Ok(went_well) => exit::of(went_well),
         Err(failure) => {
@@ -256,9 +302,17 @@ impl Files {
 
 /// How a plan is carried out.
 #[derive(Clone, Copy)]
-pub(crate) struct DeployMode {
+pub(crate) struct DeployMode<'t> {
     pub(crate) sends_logins: bool,
     pub(crate) limit: Duration,
+    /// None if no other stack is deployed meanwhile.
+    pub(super) turn: Option<&'t Turn>,
+}
+
+impl DeployMode<'_> {
+    pub(crate) fn alone(limit: Duration) -> Self {
+        Self { sends_logins: true, limit, turn: None }
+    }
 }
 
 /// Shows a plan, asks, deploys and waits. Returns whether the stack runs.
@@ -266,7 +320,7 @@ pub(crate) async fn carry_out(
     flow: &Workflow<'_>,
     manager: &Manager,
     prepared: &Prepared<'_>,
-    how: DeployMode,
+    how: DeployMode<'_>,
 ) -> Result<bool, Failure> {
     let Prepared { shown, work } = prepared;
     flow.run.show_stack(shown);
@@ -274,13 +328,12 @@ pub(crate) async fn carry_out(
     if !flow.may_go_on(DO_THIS, shown.is_empty()) {
         return Ok(false);
     }
-    let is_idle = shown.is_empty() && shown.unsettled.is_empty();
     match work {
-        Work::Project(work) => {
-            Ok(is_idle || Box::pin(work.carry_out(flow.connections(), manager, how)).await?)
-        }
+        Work::Nothing => Ok(true),
+        Work::Project(work) => Box::pin(work.carry_out(flow.connections(), manager, how)).await,
         Work::Swarm(work) => {
-            let runs = is_idle || Box::pin(deploy_to_swarm(flow, manager, shown, work, how)).await?;
+            let runs =
+                !takes_time(shown) || Box::pin(deploy_to_swarm(flow, manager, shown, work, how)).await?;
             if runs {
                 Box::pin(compose::forget(flow.connections(), manager, &work.before, &shown.stack)).await?;
             }
@@ -294,7 +347,7 @@ async fn deploy_to_swarm(
     manager: &Manager,
     shown: &StackPlan,
     work: &SwarmWork<'_>,
-    how: DeployMode,
+    how: DeployMode<'_>,
 ) -> Result<bool, Failure> {
     let SwarmWork { wanted, change, versions, contents, logins, transfers, before } = work;
     let StackChange { planned, detach, .. } = &**change;
@@ -308,11 +361,19 @@ async fn deploy_to_swarm(
         let precautions = before_update::of_change(change, before, &Layout::of(flow.run.inventory));
         before_update::back_up(&connections, &precautions).await?;
     }
-    let executor = execute::executor(&connections, manager, change, how.limit);
+    // A switch has stopped containers, and may have to start them again at once.
+    let turn = how.turn.filter(|_| change.switch.containers.is_empty());
+    let sink = turn.map(|turn| turn.ending_at_first_wait(&flow.run.sink));
+    let mut executor = execute::executor(&connections, manager, change, how.limit);
+    executor.waiting.sink = sink.as_ref().unwrap_or(&flow.run.sink);
     let deploy = Box::pin(executor.deploy(wanted, versions, contents, how.sends_logins.then_some(logins)));
     let went_well = switch::around(flow.connections(), manager, change, deploy).await?;
     labels::note_folders(flow.connections(), &shown.labels).await;
     if went_well {
+        // Another stack may be about to use an image that this one removes.
+        if let Some(turn) = turn {
+            turn.take().await;
+        }
         let observed = manager.snapshot().await?;
         stack::clean_as_planned(manager, shown, &observed).await;
         let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
@@ -342,5 +403,5 @@ async fn warn_of_anonymous(connections: Connections<'_>, planned: &Planned, swar
     let lines = found.map(|it| {
         finding(Level::Warning, &anonymous::of_new(&it), connections.run.common.printer().stderr())
     });
-    std::collections::BTreeSet::from_iter(lines).iter().for_each(|line| connections.run.note(line));
+    BTreeSet::from_iter(lines).iter().for_each(|line| connections.run.note(line));
 }

@@ -153,8 +153,29 @@ pub(super) fn untracked(run: &Run<'_>, (project, stack): &(Project, Stack)) -> O
 }
 
 /// A function that says this of one absolute path.
-pub(super) fn untracked_test(run: &Run<'_>, stack: &str) -> Option<impl Fn(&PathBuf) -> bool + use<>> {
-    if !is_served(run, stack) || !is_checkout(run) {
+pub(super) fn untracked_test<'r>(
+    run: &'r Run<'_>,
+    stack: &str,
+) -> Option<impl Fn(&PathBuf) -> bool + use<'r>> {
+    if !is_served(run, stack) {
+        return None;
+    }
+    let Tracked { top, files } = run.tracked.get_or_init(|| tracked(run)).as_ref()?;
+    Some(move |path: &PathBuf| {
+        path.starts_with(top)
+            && path.canonicalize().is_ok_and(|real| real.is_file() && !files.contains(&real))
+    })
+}
+
+/// What git tracks in the user's checkout.
+pub(crate) struct Tracked {
+    top: PathBuf,
+    /// Their paths have no links.
+    files: BTreeSet<PathBuf>,
+}
+
+fn tracked(run: &Run<'_>) -> Option<Tracked> {
+    if !is_checkout(run) {
         return None;
     }
     let folder = folder(run.inventory)?;
@@ -162,12 +183,8 @@ pub(super) fn untracked_test(run: &Run<'_>, stack: &str) -> Option<impl Fn(&Path
     let top = clean(&folder.join(way_up.trim()));
     let listed = git(run.inventory, &["ls-files", "-z", "--full-name", ":/"])?;
     let real_top = top.canonicalize().ok()?;
-    let tracked: BTreeSet<_> =
-        listed.split(|byte| *byte == 0).map(|name| real_top.join(OsStr::from_bytes(name))).collect();
-    Some(move |path: &PathBuf| {
-        path.starts_with(&top)
-            && path.canonicalize().is_ok_and(|real| real.is_file() && !tracked.contains(&real))
-    })
+    let files = listed.split(|byte| *byte == 0).map(|name| real_top.join(OsStr::from_bytes(name))).collect();
+    Some(Tracked { top, files })
 }
 
 pub(super) fn relative(path: &Path, folder: &Path) -> Option<PathBuf> {

@@ -17,6 +17,7 @@ use skep_stack::jobs;
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
 use skep_stack::on_purpose;
+use skep_stack::pins::{NewLabel, Pin};
 use skep_stack::plan::{Options, StackPlan};
 use skep_stack::slow_stop::risky_grace;
 use skep_volumes::estate::{Needs, ProjectNeeds};
@@ -27,10 +28,11 @@ use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::compose::deploy::Planner;
-use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
+use crate::run::stack::deploy::Prepared;
 use crate::run::stack::options::Sources;
-use crate::run::stack::{START_LIMIT, project, served};
-use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::stack::together::{Deployments, FirstPlan};
+use crate::run::stack::{project, read_ahead, served};
+use crate::run::workflow::Workflow;
 
 /// The stacks of an inventory with what their files say.
 #[derive(Default)]
@@ -40,7 +42,9 @@ pub(crate) struct Stacks(Vec<(Project, Stack)>);
 /// belong to the whole swarm.
 pub(crate) fn read(common: &Common, inventory: &Inventory) -> Result<Stacks, Failure> {
     if !common.limit.is_empty() && inventory.stacks.iter().any(|stack| stack.compose_on.is_some()) {
-        common.printer().note("note: with `--limit`, skep neither deploys nor checks Compose projects");
+        common
+            .printer()
+            .note("note: a run for some nodes neither deploys nor checks Compose projects; `skep up` does");
     }
     let stacks = if common.limit.is_empty() { &inventory.stacks[..] } else { &[] };
     let read = stacks
@@ -68,52 +72,63 @@ impl Stacks {
     }
 
     pub(in crate::run) async fn plan(&self, connections: Connections<'_>) -> Vec<Planned> {
-        self.plan_from(connections, 0).await
+        let Some(manager) = self.manager(connections) else {
+            let mut planned = Vec::new();
+            for read in &self.0 {
+                let plan = Box::pin(without_swarm(connections, read)).await;
+                planned.push(Planned::Foreseen(plan.map_or_else(|| intended(connections, read), Part::from)));
+            }
+            return planned;
+        };
+        // A machine that replaces another one has no data yet, which its plan would report as an error.
+        let run = connections.run;
+        let awaits_data = run.command == Command::NodeReplace
+            || run.lost.iter().any(|node| run.inventory.node(node).is_none());
+        let can_compare = |read: &&_| !lacks_engine(connections, read) && !awaits_data;
+        let compared = Vec::from_iter(self.0.iter().filter(can_compare));
+        let mut plans = match Box::pin(prepare_all(connections, &manager, &compared)).await {
+            Ok((_, plans)) => plans.into_iter().peekable(),
+            Err(failure) => vec![(compared[0], Err(failure))].into_iter().peekable(),
+        };
+        let planned = |read: &(Project, Stack)| match plans.next_if(|((_, own), _)| own.name == read.1.name) {
+            Some((_, Ok(prepared))) => Planned::Stack(prepared.shown.into()),
+            Some((_, Err(failure))) => Planned::Unread(failure, intended(connections, read)),
+            None => note_if_away(connections, read)
+                .map_or_else(|| Planned::Foreseen(intended(connections, read)), Planned::Note),
+        };
+        self.0.iter().map(planned).collect()
     }
 
-    /// The plans of the stacks from this index on.
-    async fn plan_from(&self, connections: Connections<'_>, first: usize) -> Vec<Planned> {
-        let manager = self.manager(connections);
-        let mut planned = Vec::new();
-        for read in &self.0[first..] {
-            planned.push(Box::pin(plan_one(connections, manager.as_ref(), read)).await);
-        }
-        planned
-    }
-
-    /// Deploys all stacks, one after another, except those that need one that has failed. Returns whether all run. `later`
-    /// plans what follows them, for the question.
+    /// Deploys all stacks, except those that need one that has failed. Returns whether all run. `later` plans what follows
+    /// them, for the question.
     pub(in crate::run) async fn deploy(
         &self,
         flow: &Workflow<'_>,
         later: &impl AsyncFn() -> Vec<Part>,
     ) -> bool {
-        let Some(manager) = self.manager(flow.connections()) else { return true };
-        if flow.run.choices.limit.is_none() {
-            self.note_untracked(flow, &manager).await;
-        }
-        let mut failed = Vec::new();
-        for (index, (project, _)) in self.0.iter().enumerate() {
-            if flow.run.stop.is_asked() || flow.run.common.is_declined() {
-                return false;
-            }
-            let name = &project.name;
-            let mut needs = flow.run.inventory.stack(name).into_iter().flat_map(|named| &named.needs);
-            let went_well = match needs.find(|needed| failed.contains(needed)) {
-                Some(needed) => Err(Failure::failed(format!(
-                    "{name} is not deployed, because {needed} failed or was declined"
-                ))),
-                None => self.deploy_one(flow, &manager, index, later).await,
-            };
-            if !went_well.inspect_err(|failure| failure.print(&flow.run.common.printer())).unwrap_or_default()
-            {
-                failed.push(name);
+        let connections = flow.connections();
+        let Some(manager) = self.manager(connections) else { return true };
+        let mut due = Vec::new();
+        for read in &self.0 {
+            match note_if_away(connections, read) {
+                Some(note) => flow.run.note(&note),
+                None => due.push(read),
             }
         }
-        failed.is_empty()
+        let (prepared, ()) = tokio::join!(
+            Box::pin(prepare_all(connections, &manager, &due)),
+            self.note_untracked(flow, &manager)
+        );
+        let Ok((swarm, plans)) = prepared.inspect_err(|failure| flow.run.print_failure(failure)) else {
+            return false;
+        };
+        Deployments::new(flow, &manager, &swarm, plans).run(later).await
     }
 
     async fn note_untracked(&self, flow: &Workflow<'_>, manager: &Manager) {
+        if flow.run.choices.limit.is_some() {
+            return;
+        }
         let untracked: Option<Vec<_>> =
             self.0.iter().map(|read| served::untracked(&flow.run, read)).collect();
         let Some(untracked) = untracked.map(|all| BTreeSet::from_iter(all.into_iter().flatten())) else {
@@ -125,40 +140,6 @@ impl Stacks {
         };
         // If the swarm does not take this, it takes no stack either.
         let _ = ledger::change(manager.api(), note).await;
-    }
-
-    async fn deploy_one(
-        &self,
-        flow: &Workflow<'_>,
-        manager: &Manager,
-        index: usize,
-        later: &impl AsyncFn() -> Vec<Part>,
-    ) -> Result<bool, Failure> {
-        if let Some(note) = note_if_away(flow.connections(), &self.0[index]) {
-            flow.run.note(&note);
-            return Ok(true);
-        }
-        let prepared = prepare(flow.connections(), manager, &self.0[index]).await?;
-        let shown = &prepared.shown;
-        let takes_time = !shown.is_empty() || !shown.unsettled.is_empty();
-        if let Some(dialogue) = flow.run.common.open_dialogue()
-            && takes_time
-            && shown.problems.is_empty()
-        {
-            let rest = self.plan_from(flow.connections(), index + 1).await;
-            let mut parts = Vec::from_iter(rest.into_iter().filter_map(Planned::into_later_part));
-            parts.extend(Box::pin(later()).await);
-            if !shown.is_empty() {
-                dialogue.foresee(parts);
-            } else if parts.iter().any(Part::has_steps) {
-                // The user should not wait for a crashing service before the question.
-                dialogue.foresee(parts);
-                if !flow.confirm(DO_THIS) {
-                    return Ok(false);
-                }
-            }
-        }
-        carry_out(flow, manager, &prepared, DeployMode { sends_logins: true, limit: START_LIMIT }).await
     }
 
     /// What they need of the data of a lost node.
@@ -228,41 +209,56 @@ pub(crate) fn has_slow_writer(stacks: &[(Project, Stack)]) -> bool {
     services.any(|service| risky_grace(service.spec()).is_some())
 }
 
-async fn plan_one(
-    connections: Connections<'_>,
-    manager: Option<&Manager>,
-    read: &(Project, Stack),
-) -> Planned {
-    let Some(manager) = manager else {
-        let plan = Box::pin(without_swarm(connections, read)).await;
-        return Planned::Foreseen(plan.map_or_else(|| intended(connections, read), Part::from));
-    };
-    if let Some(note) = note_if_away(connections, read) {
-        return Planned::Note(note);
-    }
-    // A machine that replaces another one has no data yet, which its plan would report as an error.
-    if lacks_engine(connections, read) || connections.run.command == Command::NodeReplace {
-        return Planned::Foreseen(intended(connections, read));
-    }
-    match Box::pin(prepare(connections, manager, read)).await {
-        Ok(prepared) => Planned::Stack(prepared.shown.into()),
-        Err(failure) => Planned::Unread(failure, intended(connections, read)),
-    }
-}
-
-async fn prepare<'a>(
+/// Compares all these stacks with one snapshot. Sends no request if there are none.
+async fn prepare_all<'a>(
     connections: Connections<'_>,
     manager: &Manager,
+    stacks: &[&'a (Project, Stack)],
+) -> Result<(SwarmSnapshot, Vec<FirstPlan<'a>>), Failure> {
+    if stacks.is_empty() {
+        return Ok(Default::default());
+    }
+    let (mut swarm, manager) =
+        read_ahead::read(connections, manager, stacks, when_to_resolve(connections)).await?;
+    let mut plans = Vec::new();
+    for read in stacks {
+        if connections.run.stop.is_asked() {
+            return Err(Failure::failed("stopped before any stack was changed"));
+        }
+        let prepared = Box::pin(prepare(connections, &manager, &swarm, read)).await;
+        if let Ok(Prepared { shown, .. }) = &prepared
+            && shown.problems.is_empty()
+        {
+            // The next stack should choose another node for its new volumes.
+            let own =
+                shown.labels.iter().filter(|label| label.volume.starts_with(&format!("{}_", shown.stack)));
+            Pin::label_members(&Vec::from_iter(own.map(NewLabel::pin)), &mut swarm.members);
+        }
+        plans.push((*read, prepared));
+    }
+    Ok((swarm, plans))
+}
+
+pub(super) async fn prepare<'a>(
+    connections: Connections<'_>,
+    manager: &Manager,
+    swarm: &SwarmSnapshot,
     read: &'a (Project, Stack),
 ) -> Result<Prepared<'a>, Failure> {
     let options = Options { prune: true, ..Options::default() };
-    let observed = manager.snapshot().await?;
     // As with `docker compose up`, a project keeps its images.
     let is_project = connections.run.inventory.compose_on(&read.0.name).is_some();
-    // A rescue is not the moment for updates.
-    let is_rescue = connections.run.replaces_lost_nodes() || connections.run.command == Command::NodeReplace;
-    let resolve = if is_project || is_rescue { Resolve::Changed } else { Resolve::Always };
-    Prepared::make(connections, manager, &observed, read, resolve, &options, None).await
+    let resolve = if is_project { Resolve::Changed } else { when_to_resolve(connections) };
+    Prepared::make(connections, manager, swarm, read, resolve, &options, None).await
+}
+
+/// A rescue is not the moment for updates.
+fn when_to_resolve(Connections { run, .. }: Connections<'_>) -> Resolve {
+    if run.replaces_lost_nodes() || run.command == Command::NodeReplace {
+        Resolve::Changed
+    } else {
+        Resolve::Always
+    }
 }
 
 /// The note for a project whose node is off on purpose.
@@ -291,7 +287,7 @@ async fn without_swarm(connections: Connections<'_>, read: &(Project, Stack)) ->
 }
 
 /// What skep intends for a stack that it cannot compare with a swarm. In a new swarm, it creates all services.
-fn intended(connections: Connections<'_>, (project, stack): &(Project, Stack)) -> Part {
+pub(super) fn intended(connections: Connections<'_>, (project, stack): &(Project, Stack)) -> Part {
     project::add_warnings_to_plan(connections.run.common, project);
     let view = connections.view();
     if view.membership().standings.values().all(|standing| *standing == NodeStanding::Outside) {

@@ -126,6 +126,27 @@ enum Others {
     LearnNodes,
 }
 
+/// What the hosts say about `skep serve`.
+pub(crate) struct OnHosts {
+    looks: Vec<(NodeName, Result<Installed, Fault>)>,
+    libraries: Vec<(NodeName, Option<Glibc>)>,
+}
+
+impl OnHosts {
+    /// None if the run has nothing to do with it.
+    pub(crate) async fn read(connections: Connections<'_>, inventory: &Inventory) -> Option<Self> {
+        let Connections { run, fleet, .. } = connections;
+        let is_used = inventory.serve.is_some() || fleet.hosts.values().any(serve::is_on);
+        if run.common.caller != Caller::User || !is_used {
+            return None;
+        }
+        let looks =
+            fleet.sessions.iter().map(async |(name, session)| (name.clone(), installed(session).await));
+        let (looks, libraries) = join(join_all(looks), libraries(connections, inventory)).await;
+        Some(Self { looks, libraries })
+    }
+}
+
 impl Setup {
     async fn for_up(connections: Connections<'_>) -> Self {
         let chosen = connections.view().chosen().map(|node| node.name.clone()).collect();
@@ -144,15 +165,12 @@ impl Setup {
         chosen: BTreeSet<NodeName>,
         others: Others,
     ) -> Self {
-        let Connections { run, fleet, .. } = connections;
-        if run.common.caller != Caller::User
-            || (inventory.serve.is_none() && !fleet.hosts.values().any(serve::is_on))
-        {
-            return Self::default();
-        }
-        let looks = fleet.sessions.iter().map(async |(name, session)| (name, installed(session).await));
-        let (mut installed, mut faults) = (BTreeMap::new(), Vec::new());
-        let (looks, libraries) = join(join_all(looks), libraries(connections, inventory)).await;
+        let run = connections.run;
+        let known = connections.access.ahead.borrow_mut().serve.take();
+        let on_hosts = if known.is_some() { known } else { OnHosts::read(connections, inventory).await };
+        let Some(OnHosts { looks, libraries }) = on_hosts else { return Self::default() };
+        let mut installed = BTreeMap::new();
+        let mut faults = Vec::new();
         for (name, look) in looks {
             match look {
                 Ok(has) => drop(installed.insert(name.clone(), has)),

@@ -86,8 +86,12 @@ impl OtherStacks {
             return Self::default();
         }
         let Some(manager) = manager::of(run, fleet) else { return Self::default() };
-        let swarm =
-            run.unread.note("the stacks that are not in the inventory", manager.task_snapshot().await);
+        let known = connections.access.ahead.borrow_mut().swarm.take();
+        let swarm = if known.is_some() {
+            known
+        } else {
+            run.unread.note("the stacks that are not in the inventory", manager.task_snapshot().await)
+        };
         let Some(swarm) = swarm else { return Self::default() };
         let mut others = Vec::from_iter(renames::outside(&swarm, inventory).into_iter().map(String::from));
         others.retain(|name| inventory.stacks.iter().all(|stack| stack.was.as_ref() != Some(name)));

@@ -202,7 +202,7 @@ impl Deployment<'_> {
             Some(self.commit),
         )
         .await?;
-        let how = DeployMode { sends_logins: true, limit: START_LIMIT };
+        let how = DeployMode::alone(START_LIMIT);
         let went_well = match carry_out(&flow, manager, &prepared, how).await {
             // It has gone back to its last files, and another try would only stop it again.
             Err(failure) if self.is_project(stack) && !locked(&causes).is_empty() => {

@@ -163,7 +163,7 @@ async fn update(
         || String::from_iter(shown.problems.first().map(|it| format!("{}; {}", it.message, it.help())));
     let mut work = work.ok_or_else(|| Failure::failed(refusals()))?;
     work.has_backups = layout(reconciler).has_backups();
-    let how = DeployMode { sends_logins: true, limit: START_LIMIT };
+    let how = DeployMode::alone(START_LIMIT);
     let state = match Box::pin(work.carry_out(flow.connections(), manager, how)).await {
         Ok(_) => ImageState::Deployed,
         Err(failure) if skep_agent::host::locked(&causes).is_empty() => return Err(failure),

@@ -4,7 +4,7 @@ mod change;
 mod files;
 pub(crate) mod folder;
 mod logs;
-mod read;
+pub(crate) mod read;
 mod steps;
 mod watch;
 

@@ -4,7 +4,7 @@ pub mod adapters;
 pub mod change;
 pub(super) mod compare;
 mod deploy;
-mod images;
+pub(crate) mod images;
 mod job_logs;
 mod jobs;
 pub(super) mod logs;
@@ -13,16 +13,19 @@ mod pins;
 mod remove;
 mod send;
 
-mod versions;
+pub(crate) mod versions;
 mod wait;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Instant;
 
 use serde_json::json;
 use skep_docker::Network;
 use skep_docker::SwarmSnapshot;
 use skep_docker::Task;
 use skep_engine::{Api, Error, SOCKET, query};
+use tokio::sync::Mutex;
 
 use crate::fleet::HostSession;
 
@@ -42,23 +45,29 @@ pub const START_LIMIT: std::time::Duration = std::time::Duration::from_secs(600)
 #[derive(Debug, Clone)]
 pub struct Manager {
     api: Api,
+    /// The last poll of a wait, with its beginning. Waits that go on together share it.
+    last_poll: Arc<Mutex<Option<(Instant, SwarmSnapshot)>>>,
 }
 
 impl Manager {
+    pub(crate) fn of(api: Api) -> Self {
+        Self { api, last_poll: Arc::default() }
+    }
+
     /// Reaches the engine through the agent of a host. Connections are opened when they are first needed.
     pub fn new(session: &HostSession) -> Self {
-        Self { api: Api::new(session.dialer(SOCKET)) }
+        Self::of(Api::new(session.dialer(SOCKET)))
     }
 
     /// Reaches the engine of this computer.
     pub fn local() -> Self {
-        Self { api: Api::new(|| tokio::net::UnixStream::connect(SOCKET)) }
+        Self::of(Api::new(|| tokio::net::UnixStream::connect(SOCKET)))
     }
 
     /// The same engine, through connections of its own.
     #[must_use]
     pub fn apart(&self) -> Self {
-        Self { api: self.api.apart() }
+        Self::of(self.api.apart())
     }
 
     /// The engine itself.
@@ -108,8 +117,13 @@ impl Manager {
     }
 
     /// The same, and asks which tasks of these services are up to date. Tasks do not show all that this depends on.
-    async fn look(&self, ids: &[&str]) -> Result<SwarmSnapshot, Error> {
-        let mut swarm = self.task_snapshot().await?;
+    /// The result is not older than `since`.
+    async fn look(&self, ids: &[&str], since: Instant) -> Result<SwarmSnapshot, Error> {
+        let mut last_poll = self.last_poll.lock().await;
+        let mut swarm = match &*last_poll {
+            Some((begun, swarm)) if *begun >= since => swarm.clone(),
+            _ => last_poll.insert((Instant::now(), self.task_snapshot().await?)).1.clone(),
+        };
         let known = swarm.services.iter().map(|service| service.id());
         let ids: Vec<_> = known.filter(|id| ids.contains(id)).collect();
         if !ids.is_empty() {

@@ -46,6 +46,13 @@ impl Registries {
         }
     }
 
+    /// The same with the certificates of `self`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_engine(self, info: &Value) -> Self {
+        Self { authorities: self.authorities, ..Self::of_engine(info) }
+    }
+
     /// From the options of `daemon.json`.
     pub fn of_options(options: &Map<String, Value>) -> Self {
         let (mirrors, insecure) =

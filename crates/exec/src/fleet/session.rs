@@ -307,6 +307,8 @@ impl Launcher {
         program: Program<'_>,
         on_push: OnPush<'_>,
     ) -> Result<Channel, Bootstrap> {
+        let name = if let Program::Agent(words) = program { words.split(' ').next() } else { None };
+        tracing::debug!("channel: {}", name.unwrap_or("a script"));
         let Privilege { elevation, places, passwords } = &self.privilege;
         let (agents, password) = (&*self.agents, passwords.expected());
         let mut start = Start { agents, places, program, elevation: *elevation, password };

@@ -13,7 +13,7 @@ use skep_stack::project::{Remembers, images, parts};
 use super::SET_ASIDE;
 
 /// What a node has, as far as it concerns one project.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct OnNode {
     /// The files of the last deployment that worked. Before the first one, those from which the user has started it.
     pub last: Option<Document>,

@@ -27,10 +27,7 @@ impl LastingStates {
             Event::ServiceDone { service, .. } | Event::ServiceFailed { service, .. } => {
                 self.0.remove(&service.as_str().into());
             }
-            Event::Planned { .. }
-            | Event::StackPlanned { .. }
-            | Event::Verified { .. }
-            | Event::Finished { .. } => {
+            Event::Planned { .. } | Event::Verified { .. } | Event::Finished { .. } => {
                 self.0.clear();
             }
             _ => {}

@@ -74,6 +74,7 @@ impl Reporter for Live {
     fn event(&mut self, event: &Event) {
         locked(&self.canvas.board).apply(event, self.canvas.begun.elapsed());
         match event {
+            Event::StackPlanned { plan } if plan.is_empty() && locked(&self.canvas.board).has_lines() => {}
             // The user reads the output that follows, and may have to answer a question. So nothing may move.
             Event::Planned { .. }
             | Event::StackPlanned { .. }
@@ -82,6 +83,7 @@ impl Reporter for Live {
             Event::Started { .. }
             | Event::PhaseStarted { .. }
             | Event::ServiceStarted { .. }
+            | Event::ServiceProgress { .. }
             | Event::ImageStarted { .. } => self.show(),
             _ => {}
         }

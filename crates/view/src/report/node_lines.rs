@@ -95,7 +95,11 @@ impl Board {
             Event::StepFailed { node, phase, fault, .. } => {
                 self.set(node, |_| State::failed(phase, &fault.to_string()));
             }
-            Event::StackPlanned { .. } | Event::StackReachable { .. } => self.nodes.clear(),
+            Event::StackPlanned { .. } | Event::StackReachable { .. } => {
+                // The services of other stacks may still be starting. They have no phase.
+                self.nodes
+                    .retain(|line| matches!(&line.state, State::Working { phase, .. } if phase.is_empty()));
+            }
             Event::ImageStarted { node, image } => {
                 self.begin(node, State::working(now, "image", &Image::read(image).short()))
             }
@@ -122,6 +126,10 @@ impl Board {
             | Event::Declined
             | Event::Finished { .. } => {}
         }
+    }
+
+    pub(super) fn has_lines(&self) -> bool {
+        !self.nodes.is_empty()
     }
 
     /// The title of the step that a node is working on.

@@ -1,10 +1,12 @@
 //! Makes the version of a project that the user's files describe, and plans its deployment.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use secrecy::ExposeSecret;
 use skep_docker::{ConfigKind, SwarmSnapshot};
 use skep_exec::apply::stack::{Manager, Resolve};
+use skep_exec::fleet::HostSession;
+use skep_exec::together::read_projects;
 use skep_gate::project::{NewerImages, OnNode, Orphans, choose_images, images_to_look_up};
 use skep_inventory::model::{self, Inventory};
 use skep_stack::compose::Document;
@@ -16,9 +18,10 @@ use skep_stack::project::local::{self, LocalFiles, Source};
 use skep_stack::project::secrets::Object;
 use skep_stack::project::{Remembers, earlier};
 
-use super::target::{Judged, Target, Wanted};
+use super::target::{Judged, Target, Wanted, question};
 use crate::run::failure::Failure;
 use crate::run::image;
+use crate::run::image::resolve::Question;
 use crate::run::nodes::connections::Connections;
 use crate::run::options::Caller;
 use crate::run::stack::{project, served};
@@ -29,6 +32,40 @@ pub(crate) struct Planner<'a> {
     inventory: &'a Inventory,
     named: &'a model::Stack,
     read: &'a (Project, Stack),
+}
+
+/// The user's files of a project.
+pub(crate) struct Draft {
+    document: Document,
+    local: LocalFiles,
+    /// None if its node is still to be read.
+    on_node: Option<OnNode>,
+}
+
+/// Reads these projects with one question to each node. If that fails, their plans ask again, and name the cause.
+pub(crate) async fn read_all(
+    connections: Connections<'_>,
+    stacks: &[&(Project, Stack)],
+) -> BTreeMap<String, Draft> {
+    let swarm = SwarmSnapshot::default();
+    let mut drafts = BTreeMap::new();
+    let mut questions = BTreeMap::<_, Vec<_>>::new();
+    for planner in stacks
+        .iter()
+        .filter_map(|read| Planner::of(connections, connections.run.inventory, None, &swarm, read))
+    {
+        let Target { name, node, .. } = planner.target;
+        let draft = planner.draft();
+        questions.entry(node.clone()).or_default().extend(question(name, &draft.document, &draft.local));
+        drafts.insert(name.to_owned(), draft);
+    }
+    let read = async |session: &HostSession| read_projects(session, &questions[session.node()]).await;
+    for (node, answers) in connections.on_nodes(|node| questions.contains_key(node), read).await {
+        for (question, answer) in questions[&node].iter().zip(answers.unwrap_or_default()) {
+            drafts.entry(question.files.project.clone()).and_modify(|draft| draft.on_node = answer.ok());
+        }
+    }
+    drafts
 }
 
 impl<'a> Planner<'a> {
@@ -47,12 +84,9 @@ impl<'a> Planner<'a> {
     }
 
     pub(crate) async fn plan(&self, resolve: Resolve, options: &Options) -> Result<Judged, Failure> {
-        let mut document = Document::of(&self.read.0, &self.inventory.files);
-        document.memory_mut().compose_file = Some(local::compose_file(self.named, self.inventory));
-        let stopped = self.target.connections.run.arriving.get(&self.named.name);
-        document.memory_mut().stopped = stopped.cloned().unwrap_or_default();
-        let local = &self.local_files(&document);
-        let mut found = Box::pin(self.target.read(&document, local)).await?;
+        let known = self.target.connections.access.ahead.borrow_mut().projects.remove(&self.named.name);
+        let Draft { mut document, ref local, on_node } = known.unwrap_or_else(|| self.draft());
+        let mut found = Box::pin(self.target.read(&document, local, on_node)).await?;
         if let Some(last) = &mut found.on_node.last {
             earlier::carry_on(&mut document, last);
         }
@@ -72,6 +106,14 @@ impl<'a> Planner<'a> {
         self.add_warnings(&mut shown);
         shown.join_findings();
         Ok((shown, work))
+    }
+
+    fn draft(&self) -> Draft {
+        let mut document = Document::of(&self.read.0, &self.inventory.files);
+        document.memory_mut().compose_file = Some(local::compose_file(self.named, self.inventory));
+        let stopped = self.target.connections.run.arriving.get(&self.named.name);
+        document.memory_mut().stopped = stopped.cloned().unwrap_or_default();
+        Draft { local: self.local_files(&document), document, on_node: None }
     }
 
     fn local_files(&self, document: &Document) -> LocalFiles {
@@ -132,9 +174,10 @@ impl<'a> Planner<'a> {
         // The way of an image depends on the nodes that may run it.
         let mut swarm = swarm.clone();
         swarm.members.retain(|member| member.name() == node.0);
-        let resolved =
-            image::resolve::resolve(connections, manager, (&stack, &swarm), &on_node.images, resolve, logins);
-        Box::pin(resolved).await.0
+        let question = Question { stack: &stack, of_project: &on_node.images, when: resolve, logins };
+        let found =
+            Box::pin(image::resolve::look_up(connections, manager, &swarm, &[question])).await.remove(0);
+        Box::pin(found.fit(connections, (&stack, &swarm), logins)).await.0
     }
 
     fn add_warnings(&self, shown: &mut StackPlan) {

@@ -62,7 +62,7 @@ pub(crate) async fn deploy(
     flow.run.show_stack(&shown);
     match work {
         Some(work) if question.is_none_or(|question| flow.may_go_on(question, shown.is_empty())) => {
-            Box::pin(work.carry_out(connections, manager, DeployMode { sends_logins: true, limit })).await
+            Box::pin(work.carry_out(connections, manager, DeployMode::alone(limit))).await
         }
         _ => Ok(false),
     }

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::folders::is_folder;
 use skep_agent::host::failing::Failing;
-use skep_agent::project::Request;
+use skep_agent::project::read;
 use skep_agent::server::data::Depth;
 use skep_docker::{Container, SwarmSnapshot};
 use skep_engine::Api;
 use skep_exec::apply::project::Compose;
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
+use skep_exec::together::{ProjectQuestion, read_projects};
 use skep_exec::{data, project};
 use skep_gate::project::{
     DataMove, Deployment, NewerImages, OnNode, Orphans, ProjectChange, ProjectInput, Route,
@@ -97,8 +98,17 @@ impl Target<'_> {
         Box::pin(self.judge(wanted, found)).await
     }
 
-    pub(super) async fn read(&self, wanted: &Document, local: &LocalFiles) -> Result<Found, Failure> {
-        let mut on_node = self.read_node(self.node, wanted, local).await?;
+    /// `known` is what was read of its own node already.
+    pub(super) async fn read(
+        &self,
+        wanted: &Document,
+        local: &LocalFiles,
+        known: Option<OnNode>,
+    ) -> Result<Found, Failure> {
+        let mut on_node = match known.filter(|known| known.last.is_some()) {
+            Some(known) => known,
+            None => self.read_node(self.node, wanted, local).await?,
+        };
         let elsewhere = self.other_nodes().await;
         let labelled =
             BTreeSet::from_iter(compose::members(self.name, self.swarm).iter().map(|it| it.name().into()));
@@ -182,16 +192,12 @@ impl Target<'_> {
         local: &LocalFiles,
     ) -> Result<OnNode, Failure> {
         let name = self.name;
-        let folders = Vec::from_iter(Note::of(wanted).storage.into_iter().filter(|name| is_folder(name)));
-        let home = wanted.home().ok_or_else(|| {
+        let question = [question(name, wanted, local).ok_or_else(|| {
             Failure::failed(format!("an older skep has deployed {name}")).help("run `skep up`")
-        })?;
-        let request = Request::Read(home, local.question());
+        })?];
         let read = async |session: &HostSession| {
             let compose = Compose::new(session, name);
-            let (mut on_node, folder) =
-                tokio::try_join!(compose.read(&folders), project::ask(session, &request))?;
-            on_node.folder = folder;
+            let mut on_node = read_projects(session, &question).await?.remove(0)?;
             if on_node.last.is_none() {
                 on_node.last =
                     compose.original(&on_node, wanted, &self.connections.run.inventory.files).await;
@@ -276,4 +282,11 @@ impl Target<'_> {
         }
         catalog
     }
+}
+
+/// None for a version of an older skep.
+pub(super) fn question(name: &str, wanted: &Document, local: &LocalFiles) -> Option<ProjectQuestion> {
+    let files = read::Question { project: name.to_owned(), folder: Some((wanted.home()?, local.question())) };
+    let paths = Note::of(wanted).storage.into_iter().filter(|name| is_folder(name)).collect();
+    Some(ProjectQuestion { files, paths })
 }

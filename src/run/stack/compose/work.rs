@@ -32,7 +32,7 @@ impl ProjectWork {
         &self,
         connections: Connections<'_>,
         manager: &Manager,
-        how: DeployMode,
+        how: DeployMode<'_>,
     ) -> Result<bool, Failure> {
         let change = &self.change;
         let pulled = image::pull::carry_out(connections, &self.transfers, how.sends_logins);
@@ -54,6 +54,9 @@ impl ProjectWork {
                 executor(connections, session, change, how.limit).leave().await
             })
             .await?;
+        }
+        if let Some(turn) = how.turn {
+            turn.pass();
         }
         let done = on_node(connections, &change.node, async |session| {
             executor(connections, session, change, how.limit).run().await

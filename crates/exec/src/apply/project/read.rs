@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::join_all;
 use skep_agent::facts::project_state;
 use skep_agent::facts::projects::{NOTE, ProjectContainer};
 use skep_agent::host::Fault;
 use skep_agent::project::Request;
 use skep_agent::project::folder::Owner;
-use skep_agent::project::store::{NEXT, PREVIOUS};
+use skep_agent::project::read::{self, Files};
 use skep_agent::server::data::{Depth, Question};
 use skep_base::words::shell_word;
 use skep_docker::{COMPOSE_HASH, ConfigKind, Container, ContainerFile, Volume};
-use skep_engine::Error;
+use skep_engine::{Api, Error, SOCKET};
 use skep_gate::project::OnNode;
 use skep_inventory::model::Placed;
 use skep_stack::compose::{Document, Note, ProjectHealth};
@@ -23,52 +24,95 @@ use skep_stack::project::secrets::Object;
 
 use super::{CURRENT, Compose};
 use crate::data;
+use crate::fleet::HostSession;
+
+/// What to read of one project.
+pub struct ProjectQuestion {
+    /// Its files.
+    pub files: read::Question,
+    /// The paths to look for.
+    pub paths: Vec<String>,
+}
+
+/// Reads the engine once, and the files of all these projects. The answers have the order of the questions.
+pub async fn read_projects(
+    session: &HostSession,
+    questions: &[ProjectQuestion],
+) -> Result<Vec<Result<OnNode, Fault>>, Fault> {
+    let request = Request::Read(questions.iter().map(|one| one.files.clone()).collect());
+    let paths = questions.iter().flat_map(|one| one.paths.clone());
+    let api = Api::new(session.dialer(SOCKET));
+    let (engine, answer, existing) = tokio::join!(
+        read_engine(&api),
+        crate::project::ask::<read::Answer>(session, &request),
+        existing(session, paths)
+    );
+    let mut engine = engine.map_err(|error| Fault::new(session.node(), error))?;
+    let read::Answer { failing, projects } = answer?;
+    let existing = existing?;
+    engine.failing = failing;
+    if projects.len() != questions.len() {
+        return Err(Fault::new(session.node(), "its answer about the projects is not complete"));
+    }
+    let one = async |question: &ProjectQuestion, files: Result<Files, Fault>| {
+        let mut on_node = engine.clone();
+        for (path, exists) in existing.iter().filter(|(path, _)| question.paths.contains(path)) {
+            on_node.storage.extend(exists.clone()?.then(|| path.clone()));
+        }
+        Compose { session, name: &question.files.project, api: api.clone() }.complete(on_node, files?).await
+    };
+    Ok(join_all(questions.iter().zip(projects).map(|(question, files)| one(question, files))).await)
+}
+
+async fn read_engine(api: &Api) -> Result<OnNode, Error> {
+    let api = api.having_read(&["/containers/json?all=1", "/images/json", "/networks", "/volumes"]).await;
+    Ok(OnNode {
+        containers: api.all_containers().await?,
+        images: api.stored_images().await?.iter().map(Stored::from).collect(),
+        networks: api.objects("list the networks", "/networks").await?,
+        storage: volumes(&api).await?,
+        ..OnNode::default()
+    })
+}
+
+async fn volumes(api: &Api) -> Result<BTreeSet<String>, Error> {
+    let volumes = api.get("list the volumes", "/volumes").await?;
+    Ok(Volume::all(&volumes).map(|volume| volume.name().to_owned()).collect())
+}
+
+/// Whether each path exists.
+async fn existing(
+    session: &HostSession,
+    paths: impl Iterator<Item = String>,
+) -> Result<Vec<(String, Result<bool, Fault>)>, Fault> {
+    let measure = BTreeMap::from_iter(paths.map(|path| (path, Depth::Nothing)));
+    if measure.is_empty() {
+        return Ok(Vec::new());
+    }
+    let answer = data::ask(session, &Question { measure, ..Question::default() }).await?;
+    Ok(answer.measured.into_iter().map(|(path, it)| (path, it.found.map(|found| found.is_some()))).collect())
+}
 
 impl Compose<'_> {
     /// Reads the engine and skep's files, and looks for these paths.
     pub async fn read(&self, paths: &[String]) -> Result<OnNode, Fault> {
-        let script = format!(
-            "for file in {CURRENT} {NOTE} {PREVIOUS} {NEXT}; do [ ! -e \"$folder/$file\" ] || cat \"$folder/$file\"; printf '\\0'; done"
-        );
-        let disk = crate::project::ask(self.session, &Request::Disk);
-        let (printed, engine, existing, failing) =
-            tokio::join!(self.run(&script), self.read_engine(), self.existing(paths), disk);
-        let mut on_node = engine.map_err(|error| self.fault(error))?;
-        let printed = String::from_utf8_lossy(&printed?).into_owned();
-        let [last, note, previous, next] = &Vec::from_iter(printed.split_terminator('\0'))[..] else {
-            return Err(Fault::new(self.session.node(), "its answer about a project is not complete"));
-        };
-        if !last.is_empty() {
-            let unreadable = Fault::new(
-                self.path(CURRENT),
-                format!("on {}, it is damaged or from a newer skep", self.session.node()),
-            );
-            on_node.last = Some(
-                Document::read(last.as_bytes())
-                    .ok_or(unreadable.help("upgrade skep, or remove that file"))?,
-            );
-        }
-        on_node.note = Note::read(note);
-        on_node.previous = Document::read(previous.as_bytes());
-        on_node.is_unfinished = !next.is_empty();
-        on_node.storage.extend(existing?);
-        on_node.failing = failing?;
-        on_node.follow_containers();
-        Ok(on_node)
+        let files = read::Question { project: self.name.to_owned(), folder: None };
+        read_projects(self.session, &[ProjectQuestion { files, paths: paths.to_vec() }]).await?.remove(0)
     }
 
-    /// Fails if one of them cannot be read.
-    async fn existing(&self, paths: &[String]) -> Result<Vec<String>, Fault> {
-        if paths.is_empty() {
-            return Ok(Vec::new());
+    async fn complete(&self, mut on_node: OnNode, files: Files) -> Result<OnNode, Fault> {
+        if !files.current.is_empty() {
+            let cause = format!("on {}, it is damaged or from a newer skep", self.session.node());
+            let unreadable = Fault::new(self.path(CURRENT), cause).help("upgrade skep, or remove that file");
+            on_node.last = Some(Document::read(files.current.as_bytes()).ok_or(unreadable)?);
         }
-        let measure = paths.iter().map(|path| (path.clone(), Depth::Nothing)).collect();
-        let answer = data::ask(self.session, &Question { measure, ..Question::default() }).await?;
-        let mut existing = Vec::new();
-        for (path, measured) in answer.measured {
-            existing.extend(measured.found?.map(|_| path));
-        }
-        Ok(existing)
+        on_node.states = self.states(&on_node.containers).await.map_err(|error| self.fault(error))?;
+        on_node.note = Note::read(&files.note);
+        on_node.previous = Document::read(files.previous.as_bytes());
+        on_node.is_unfinished = files.is_unfinished;
+        on_node.folder = files.folder;
+        on_node.follow_containers();
+        Ok(on_node)
     }
 
     /// None unless skep looks after the project on this node.
@@ -85,8 +129,7 @@ impl Compose<'_> {
     }
 
     pub(super) async fn volumes(&self) -> Result<BTreeSet<String>, Error> {
-        let volumes = self.api.get("list the volumes", "/volumes").await?;
-        Ok(Volume::all(&volumes).map(|volume| volume.name().to_owned()).collect())
+        volumes(&self.api).await
     }
 
     pub(super) async fn states(&self, containers: &[Container]) -> Result<Vec<ProjectContainer>, Error> {
@@ -109,18 +152,6 @@ impl Compose<'_> {
             states.push(own);
         }
         Ok(states)
-    }
-
-    async fn read_engine(&self) -> Result<OnNode, Error> {
-        let containers = self.api.all_containers().await?;
-        Ok(OnNode {
-            states: self.states(&containers).await?,
-            containers,
-            images: self.api.stored_images().await?.iter().map(Stored::from).collect(),
-            networks: self.api.objects("list the networks", "/networks").await?,
-            storage: self.volumes().await?,
-            ..OnNode::default()
-        })
     }
 
     /// The files from which the user has started the project, as the node's Compose reads them. It adopts the containers

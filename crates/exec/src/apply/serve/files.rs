@@ -87,7 +87,9 @@ impl<'a> FileSources<'a> {
             let agents = Agents::find(self.folder)?;
             agents
                 .iter()
-                .map(|(machine, build)| Ok((machine.to_owned(), Content::new(build.binary()?))))
+                .map(|(machine, build)| {
+                    Ok((machine.to_owned(), Content::with_sum(build.binary()?, build.hash.clone())))
+                })
                 .collect()
         };
         let agents = self.agents.take().map_or_else(read, Ok);

@@ -1,7 +1,15 @@
 # Prints what this node has of `skep serve`.
 settings=@SETTINGS@
-sum() { sha256sum <"$1" | cut -c-64; }
-for file in "$settings"/* @PROGRAMS@/* @UNIT@; do
+# A board needs most of a second for the programs. So their sums stay in memory, until they change or the service ends.
+sum() {
+    note=@RUNTIME@/sum-$(stat -Lc %i-%s-%.9Z "$1")
+    readlink "$note" && return
+    sum=$(sha256sum <"$1" | cut -c-64)
+    ln -sT "$sum" "$note" 2>/dev/null
+    echo "$sum"
+}
+sha256sum "$settings"/* @UNIT@ 2>/dev/null | while read -r sum file; do echo "file ${file##*/} $sum"; done
+for file in @PROGRAMS@/*; do
     [ ! -f "$file" ] || echo "file ${file##*/} $(sum "$file")"
 done
 if [ -f "$settings/complete" ]; then

@@ -4,16 +4,20 @@ use std::collections::BTreeMap;
 use std::env::consts::ARCH;
 use std::fmt;
 use std::fs;
+use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use elf::ElfBytes;
 use elf::abi::VER_FLG_WEAK;
 use elf::endian::AnyEndian;
 use skep_agent::host::Fault;
+use skep_agent::resource::file::sha256;
 use skep_inventory::model::NodeName;
 use skep_plan::plan::serve::Content;
 
 use crate::fleet::HostSession;
+use crate::fleet::this_computer;
 use crate::fleet::this_computer::IS_LINUX;
 
 /// A version of the C library.
@@ -97,9 +101,27 @@ impl<'a> Programs<'a> {
         if let Some(program) = self.read.get(path) {
             return Ok(program.clone());
         }
-        let program = Content::new(fs::read(path).map_err(|error| Fault::new(path.display(), error))?);
+        let program = with_noted_sum(path).map_err(|error| Fault::new(path.display(), error))?;
         Ok(self.read.entry(path.to_owned()).or_insert(program).clone())
     }
+}
+
+/// Reads a program. Its sum takes longer than all else in an idle run, so the cache keeps it until the file changes.
+fn with_noted_sum(path: &Path) -> io::Result<Content> {
+    let mut file = fs::File::open(path)?;
+    let about = file.metadata()?;
+    let version = format!("{} {} {}.{} ", about.ino(), about.len(), about.ctime(), about.ctime_nsec());
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes)?;
+    let folder = this_computer::folder("XDG_CACHE_HOME", ".cache").join("sums");
+    let note = folder.join(path.file_name().unwrap_or_default());
+    let noted = fs::read_to_string(&note).unwrap_or_default();
+    if let Some(sum) = noted.strip_prefix(&version).filter(|sum| sum.len() == 64) {
+        return Ok(Content::with_sum(bytes, sum.to_owned()));
+    }
+    let sum = sha256(&bytes);
+    let _ = fs::create_dir_all(folder).and_then(|()| fs::write(note, version + &sum));
+    Ok(Content::with_sum(bytes, sum))
 }
 
 /// Where a build for an architecture may be: in the user's folder, in `lib/skep` of an installation or of an unpacked

@@ -43,18 +43,26 @@ pub fn to_resolve<'s>(stack: &'s Stack, swarm: &SwarmSnapshot, resolve: Resolve)
 
 /// Asks about several images at once.
 pub async fn images(manager: &Manager, asked: &[&str], logins: &Logins) -> Images {
+    let questions = Vec::from_iter(asked.iter().map(|name| (*name, logins)));
+    asked.iter().map(|name| (*name).to_owned()).zip(images_with_logins(manager, &questions).await).collect()
+}
+
+/// The same if each has its own logins. The answers have the order of the questions.
+pub async fn images_with_logins(
+    manager: &Manager,
+    asked: &[(&str, &Logins)],
+) -> Vec<Result<Resolved, String>> {
     // Each relay needs a channel, and sshd allows ten on one connection. So they end here.
-    let apis: Vec<_> =
-        [manager.api.clone()].into_iter().chain((1..RELAYS).map(|_| manager.api.apart())).collect();
-    let share = |at: usize| asked.iter().skip(at).step_by(apis.len());
-    let ask = |(at, api)| async move {
+    let apis = std::iter::successors(Some(manager.api.clone()), |api| Some(api.apart()));
+    let ask = async |(api, share): (skep_engine::Api, &[(&str, &Logins)])| {
         let mut found = Vec::new();
-        for name in share(at) {
-            found.push(((*name).to_owned(), image(api, name, logins).await));
+        for (name, logins) in share {
+            found.push(image(&api, name, logins).await);
         }
         found
     };
-    join_all(apis.iter().enumerate().map(ask)).await.into_iter().flatten().collect()
+    let shares = asked.chunks(asked.len().div_ceil(RELAYS).max(1));
+    join_all(apis.zip(shares).map(ask)).await.concat()
 }
 
 /// Asks about one image.

@@ -18,7 +18,7 @@ use skep_agent::resource::TextChange;
 use skep_docker::{Config, ConfigKind, SwarmSnapshot, VERSION_OF};
 use skep_engine::Error;
 use skep_inventory::Diagnostic;
-use skep_stack::convert::{FileObject, Stack};
+use skep_stack::convert::{Content, FileObject, Stack};
 use skep_stack::load::Project;
 use skep_stack::plan::{Version, Versions, of_stack};
 
@@ -88,6 +88,35 @@ pub async fn versions(
         }
     }
     if problems.is_empty() { Ok((versions, contents)) } else { Err(problems) }
+}
+
+/// The same manager, which has compared the secrets of all these stacks in one round trip. That leaves out those from commands,
+/// which should run only once.
+pub async fn having_compared_secrets(
+    manager: &Manager,
+    stacks: &[&(Project, Stack)],
+    swarm: &SwarmSnapshot,
+) -> Manager {
+    let mut requests = Vec::new();
+    for (project, stack) in stacks {
+        for object in &stack.secrets {
+            if matches!(object.content, None | Some(Content::Command(_) | Content::Driver)) {
+                continue;
+            }
+            // The plan of its stack reports this.
+            let Ok(bytes) = content::read(project, object, true).await else { continue };
+            let known = of_stack(&swarm.secrets, &stack.name).filter(|one| is_version(one, &object.name));
+            requests
+                .extend(known.map(|there| comparison(there, &bytes)).map(|(path, spec)| (path, Some(spec))));
+        }
+    }
+    Manager::of(manager.api.having_asked(requests).await)
+}
+
+/// The path and the body of the request.
+fn comparison(there: &Config, bytes: &SecretSlice<u8>) -> (String, Value) {
+    let spec = there.with_data(&STANDARD.encode(bytes.expose_secret()));
+    (format!("/secrets/{}/update?version=0", there.id()), spec)
 }
 
 fn missing(section: &str, object: &FileObject) -> Diagnostic {
@@ -173,8 +202,7 @@ impl Manager {
     /// depends on whether the content would change.
     async fn holds_secret(&self, there: &Config, bytes: &SecretSlice<u8>) -> Result<bool, Error> {
         const DOING: &str = "compare a secret";
-        let spec = there.with_data(&STANDARD.encode(bytes.expose_secret()));
-        let path = format!("/secrets/{}/update?version=0", there.id());
+        let (path, spec) = comparison(there, bytes);
         match self.api.post(DOING, &path, &spec, None).await {
             Err(Error::Refused { message, .. }) if message.contains("only updates to Labels") => Ok(false),
             Err(Error::Refused { message, .. }) if message.contains("out of sequence") => Ok(true),

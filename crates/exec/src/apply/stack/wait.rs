@@ -128,9 +128,11 @@ impl<'a> Watch<'a> {
     pub(super) async fn look(&mut self) {
         // Most changes are over soon or take long.
         let shortest = self.followed.iter().map(|one| one.begun.elapsed()).min().unwrap_or_default();
-        sleep((shortest / 16).clamp(Duration::from_millis(250), Duration::from_secs(1))).await;
+        let pause = (shortest / 32).clamp(Duration::from_millis(250), Duration::from_secs(1));
+        let since = Instant::now() + pause / 4;
+        sleep(pause).await;
         let ids: Vec<_> = self.followed.iter().map(|one| one.service.id()).collect();
-        let swarm = self.manager.look(&ids).await;
+        let swarm = self.manager.look(&ids, since).await;
         for one in std::mem::take(&mut self.followed) {
             match &swarm {
                 Ok(swarm) => self.judge(one, swarm).await,

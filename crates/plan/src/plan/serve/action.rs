@@ -19,6 +19,12 @@ pub struct Content {
 }
 
 impl Content {
+    /// For bytes whose SHA-256 is known.
+    #[doc(hidden)]
+    pub fn with_sum(bytes: Vec<u8>, sum: String) -> Self {
+        Self { sum, bytes: Arc::new(bytes) }
+    }
+
     /// Keeps these bytes. Clones share them.
     pub fn new(bytes: impl Into<Vec<u8>>) -> Self {
         let bytes = bytes.into();
