@@ -16,6 +16,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 
 from downloads import downloads
+from home import home
 from hosts import INSTALL, SCRIPTS, SKEP, WORK, Hosts, Tool, clean, lab, output, planned_packages, run_once
 from page import APT, AUDIT, FLOOR_A, FLOOR_B, LOGIN, Page
 from standby import standby
@@ -157,7 +158,7 @@ def compose(services):
     return json.dumps({"version": "3.8", "services": each, "volumes": {"data": {}}}, indent=1)
 
 
-PARTS = {part.__name__: part for part in (converged, bare, fleet, stacks, downloads, standby)}
+PARTS = {part.__name__: part for part in (home, converged, bare, fleet, stacks, downloads, standby)}
 
 
 def facts():
@@ -190,7 +191,7 @@ def arguments():
     parser = argparse.ArgumentParser(prog="cargo bench-peers", description=__doc__.splitlines()[0])
     about = " ".join(f"{name}: {part.__doc__}" for name, part in PARTS.items())
     parser.add_argument("parts", metavar="PART", nargs="*", default="all", choices=["all", *PARTS], help=about)
-    rounds = "rounds of each part (default: 10, bare, downloads and standby 3, fleet 5)"
+    rounds = "rounds of each part (default: 10, home, bare, downloads and standby 3, fleet 5)"
     parser.add_argument("--rounds", metavar="N", type=number, help=rounds)
     parser.add_argument("--fleet", metavar="N,N", type=numbers, default=[1, 10, 50, 100, 200], help="numbers of hosts")
     parser.add_argument("--page", type=Path, default=PAGE, help="write the figures to this copy of docs/benchmarks.md")

@@ -69,11 +69,11 @@ def clean():
         output([SKEP, "lab", "down", "--quiet", "--name", LAB])
 
 
-def lab(nodes):
+def lab(nodes, *more):
     """Boots new nodes, and empties skep's cache."""
     clean()
     shutil.rmtree(WORK / "cache", ignore_errors=True)
-    up = output([SKEP, "--json", "--yes", "lab", "up", "--name", LAB, "-n", str(nodes)])
+    up = output([SKEP, "--json", "--yes", "lab", "up", "--name", LAB, "-n", str(nodes), *more])
     return Hosts(json.loads(up.splitlines()[-1])["inventory"])
 
 

@@ -93,6 +93,18 @@ def comparison(samples, base, title):
     return table(["", "median", "least – most", f"of {title}", "processor time", "peak memory"], rows)
 
 
+def home_table(results: dict[str, dict[int, list[Sample]]]) -> str:
+    """
+    >>> print(home_table({"up": {0: [Sample(0.1, 0.01, 2e7)], 20: [Sample(0.3, 0.01, 2e7)]}}).splitlines()[-1])
+    | up | 100 ms | 300 ms | 10 ms | 20.0 MB |
+    """
+    rows = []
+    for name, by_delay in results.items():
+        near, far = map(medians, by_delay.values())
+        rows.append([name, seconds(near.time), seconds(far.time), seconds(near.cpu), megabytes(near.memory)])
+    return table(["", "no delay", "round trip of 20 ms", "processor time", "peak memory"], rows)
+
+
 def fleet_table(sizes):
     """The table of many hosts, and what each further host costs."""
     rows = []
@@ -174,6 +186,9 @@ class Page:
         """
         if part == "downloads":
             text, rounds = downloads_table(results), "Measured"
+        elif part == "home":
+            text = home_table(results)
+            rounds = f"Medians of {len(results['up, the home'][0])} idle runs and {len(results['one new stack'][0])} of the others,"
         elif part == "standby":
             text = standby_table(results)
             rounds = f"The median of {len(results)}"
