@@ -79,7 +79,10 @@ pub(super) fn read(
 /// not count: see [`bound`](super::bound).
 fn is_old(row: &Row, from: &Path, table: &[Row], points: &[PathBuf]) -> bool {
     if is_nfs(&row.info.fstype) {
-        return table.iter().all(|now| now.device != row.device);
+        // Two exports of one file system have the same device.
+        let has_it =
+            |now: &Row| now.device == row.device && Path::new(&row.info.source).starts_with(&now.info.source);
+        return !table.iter().any(has_it);
     }
     let now = covering(table, from);
     points.iter().any(|point| from.starts_with(point))
@@ -116,14 +119,17 @@ mod tests {
             write(&format!("var/lib/docker/containers/{}/config.v2.json", id(digit)), &config.to_string());
         };
         let mounted =
-            |device: &str, at: &str| format!("50 22 {device} /web {at} rw - nfs4 192.168.2.1:/srv rw\n");
+            |device: &str, source: &str, at: &str| format!("50 22 {device} / {at} rw - nfs4 {source} rw\n");
         container("a", 10, true);
-        write("proc/10/mountinfo", &mounted("0:50", "/data"));
+        write("proc/10/mountinfo", &mounted("0:50", "192.168.2.1:/srv", "/data"));
         container("b", 11, true);
-        write("proc/11/mountinfo", &mounted("0:61", "/data"));
+        write("proc/11/mountinfo", &mounted("0:61", "192.168.2.2:/srv/web", "/data"));
+        // The share has got another folder on the same disk.
+        container("g", 15, true);
+        write("proc/15/mountinfo", &mounted("0:61", "192.168.2.2:/srv-old", "/data"));
         // Mounted by the container itself.
         container("c", 12, true);
-        write("proc/12/mountinfo", &mounted("0:70", "/own"));
+        write("proc/12/mountinfo", &mounted("0:70", "192.168.2.1:/srv", "/own"));
         container("d", 10, false);
         // This host was the server of the share.
         container("e", 13, true);
@@ -147,9 +153,12 @@ mod tests {
         let points = ["/mnt/shared".into()];
         assert_eq!(
             read(&host, &table, &roots, &points).0,
-            [old("a", "192.168.2.1:/srv"), old("e", "/srv/web")]
+            [old("a", "192.168.2.1:/srv"), old("e", "/srv/web"), old("g", "192.168.2.2:/srv-old")]
         );
-        assert_eq!(read(&host, &table, &roots, &[]), (vec![old("a", "192.168.2.1:/srv")], vec![]));
+        assert_eq!(
+            read(&host, &table, &roots, &[]),
+            (vec![old("a", "192.168.2.1:/srv"), old("g", "192.168.2.2:/srv-old")], vec![])
+        );
     }
 
     #[test]
