@@ -102,6 +102,10 @@ pub fn restic_cause(errors: &str) -> String {
     if let Some((_, cause)) = errors.lines().find_map(|line| line.split_once(relay::PREFIX)) {
         return cause.trim_start_matches(": ").to_owned();
     }
+    // The same holds for the errors of SFTP after ssh has not reached its host.
+    if let Some(start) = errors.find("ssh: connect to host") {
+        return errors[start..].lines().next().unwrap_or_default().trim_end().to_owned();
+    }
     let plain = |line: &str| {
         let json = http::json(line.as_bytes()).unwrap_or_default();
         json["message"].as_str().unwrap_or(line).to_owned()
@@ -129,6 +133,13 @@ mod tests {
     fn versions_are_read() {
         let read = |version| minor_version(&format!("restic {version} compiled with go"));
         assert_eq!(["0.9.6", "0.14.0", "1.0.0"].map(read), [Some(9), Some(14), None]);
+    }
+
+    #[test]
+    fn a_host_that_is_off_has_only_the_words_of_ssh() {
+        let errors = "subprocess ssh: ssh: connect to host 10.0.0.2 port 22: No route to host\r\n\
+                      Fatal: unable to open repository at sftp:n2:/nodes/n1: unable to start the sftp session\n";
+        assert_eq!(restic_cause(errors), "ssh: connect to host 10.0.0.2 port 22: No route to host");
     }
 
     #[test]
