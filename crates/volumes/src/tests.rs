@@ -1,5 +1,6 @@
 //! The plans of moves and restores, for a swarm of three nodes.
 
+mod estate;
 mod home;
 mod labels;
 mod lives;

@@ -18,7 +18,12 @@ fn stored() -> LastingEffects {
 /// What a plan with this inventory names as taken out.
 fn named(inventory: &Inventory) -> Vec<String> {
     let warnings = stored().taken_out(inventory).into_iter().map(|(effect, nodes)| effect.warning(&nodes));
-    warnings.map(|warning| warning.message.split(" has left").next().unwrap().to_owned()).collect()
+    let subject = |text: &str| {
+        let (subject, _) =
+            text.split_once(" has left").or(text.split_once(" is no longer exported")).unwrap();
+        subject.to_owned()
+    };
+    warnings.map(|warning| subject(&warning.message)).collect()
 }
 
 #[test]
