@@ -99,7 +99,7 @@ pub(crate) async fn part(flow: &mut Workflow<'_>, part: Plan) -> bool {
 pub(crate) async fn steps(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool {
     let connections = flow.connections();
     let Connections { run, fleet, .. } = connections;
-    connections.access.ahead.take();
+    connections.access.early.forget();
     let before = match Box::pin(prepare(connections, plan)).await {
         Ok(before) => before,
         Err(failure) => {

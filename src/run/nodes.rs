@@ -3,6 +3,7 @@
 pub(super) mod booting;
 pub(super) mod concurrent_runs;
 pub(crate) mod connections;
+pub(crate) mod early_answers;
 pub(super) mod fleet;
 pub(crate) mod former;
 pub(super) mod history;

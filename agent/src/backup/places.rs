@@ -1,7 +1,6 @@
 //! Where backups keep their files on a node, and the names in a repository.
 
 /// The snapshot that was fetched last for each volume, as a JSON object. An interrupted restore goes on with that one.
-#[doc(hidden)]
 pub const FETCHED: &str = "/var/lib/skep/backup/fetched.json";
 /// The copy of the agent.
 pub const PROGRAM: &str = "/usr/local/lib/skep/skep-backup";

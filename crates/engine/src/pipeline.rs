@@ -49,13 +49,11 @@ impl Answers {
 
 impl Api {
     /// Sends GET requests together. The result is the same engine, which answers each of them once without a round trip.
-    #[doc(hidden)]
     pub async fn having_read(&self, paths: &[&str]) -> Self {
         self.having_asked(paths.iter().map(|path| ((*path).to_owned(), None)).collect()).await
     }
 
     /// The same for requests with bodies. They must change nothing, because they may be sent again.
-    #[doc(hidden)]
     pub async fn having_asked(&self, requests: Vec<Request>) -> Self {
         if requests.is_empty() {
             return self.clone();

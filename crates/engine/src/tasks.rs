@@ -47,7 +47,6 @@ impl Api {
     }
 
     /// Reads all lists of the swarm, as [`Self::having_read`] does.
-    #[doc(hidden)]
     pub async fn having_read_swarm(&self) -> Self {
         self.having_read(&[SWARM_NETWORKS, "/configs", "/secrets", "/services", "/tasks", "/nodes"]).await
     }

@@ -30,7 +30,6 @@ pub struct Logins {
 
 impl Logins {
     /// Whether both come from the same settings, so that one can stand for both.
-    #[doc(hidden)]
     pub fn is_like(&self, other: &Self) -> bool {
         self.config == other.config && self.given == other.given && self.warnings() == other.warnings()
     }

@@ -26,6 +26,7 @@ use skep_stack::pushed;
 use super::{ask_engines, reach, store, stored, unchanged};
 use crate::run::Run;
 use crate::run::nodes::connections::Connections;
+use crate::run::nodes::early_answers::CLUSTER;
 
 /// For how many stacks this computer asks registries at the same time.
 const AT_ONCE: usize = 32;
@@ -153,8 +154,8 @@ async fn here(run: &Run<'_>, origin: &Origin, digest: &str) -> Result<Resolved, 
 }
 
 pub(crate) async fn registries(connections: Connections<'_>, manager: &Manager) -> Registries {
-    if let Some(known) = &connections.access.ahead.borrow().registries {
-        return known.clone();
+    if let Some(known) = connections.access.early.get(CLUSTER) {
+        return known;
     }
     let session =
         connections.run.inventory.managers().find_map(|node| connections.fleet.sessions.get(&node.name));

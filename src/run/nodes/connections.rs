@@ -1,6 +1,5 @@
 //! One connection to each node, however many steps of a workflow need it.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
@@ -14,8 +13,8 @@ use skep_exec::fleet::{self, HostSession, NoSession};
 use skep_inventory::model::{Node, NodeName};
 use skep_plan::cluster::ClusterView;
 
+use crate::run::nodes::early_answers::EarlyAnswers;
 use crate::run::options::Caller;
-use crate::run::stack::read_ahead::ReadAhead;
 use crate::run::{Fleet, Run};
 
 /// The way to the nodes of a run. Code that only reads or asks gets this, and not the whole workflow.
@@ -40,7 +39,7 @@ pub(crate) struct Access {
     pub(crate) registries: Mutex<BTreeMap<(NodeName, String), bool>>,
     /// The registries that have not answered this computer in time.
     pub(crate) silent_registries: Mutex<BTreeSet<String>>,
-    pub(crate) ahead: RefCell<ReadAhead>,
+    pub(crate) early: EarlyAnswers,
 }
 
 impl<'a> Connections<'a> {

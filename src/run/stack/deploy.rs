@@ -198,7 +198,7 @@ async fn look_up(
     (project, stack): &(Project, Stack),
     when: Resolve,
 ) -> (Rc<Logins>, Found) {
-    if let Some(known) = connections.access.ahead.borrow_mut().images.remove(&stack.name) {
+    if let Some(known) = connections.access.early.take(&stack.name) {
         return known;
     }
     let logins = Logins::of_user(|name| project.variables.get(name).cloned());

@@ -1,34 +1,20 @@
 //! Reads all that the plans of the stacks need at once, so that an idle run takes as many round trips for 200 stacks as for one.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::{Manager, Resolve};
-use skep_exec::download::Registries;
 use skep_exec::together::{having_compared_secrets, having_read_swarm};
 use skep_stack::convert::Stack;
 use skep_stack::load::Project;
 use skep_stack::login::Logins;
 
-use super::compose::deploy::{self, Draft};
+use super::compose::deploy;
 use crate::run::failure::Failure;
-use crate::run::image::resolve::{self, Found, Question};
+use crate::run::image::resolve::{self, Question};
 use crate::run::nodes::connections::Connections;
+use crate::run::nodes::early_answers::CLUSTER;
 use crate::run::stages::serve_setup::OnHosts;
-
-/// Answers that wait for their plans. A plan takes its own out, or asks itself if there is none. All are dropped before a
-/// stack changes.
-#[derive(Default)]
-pub(crate) struct ReadAhead {
-    pub(in crate::run) registries: Option<Registries>,
-    /// By the name of the stack.
-    pub(super) images: BTreeMap<String, (Rc<Logins>, Found)>,
-    pub(super) projects: BTreeMap<String, Draft>,
-    /// For the stage about the stacks that are not in the inventory.
-    pub(in crate::run) swarm: Option<SwarmSnapshot>,
-    pub(in crate::run) serve: Option<OnHosts>,
-}
 
 /// Returns the swarm, and a manager that has compared the secrets.
 pub(super) async fn read(
@@ -37,15 +23,19 @@ pub(super) async fn read(
     stacks: &[&(Project, Stack)],
     when: Resolve,
 ) -> Result<(SwarmSnapshot, Manager), Failure> {
-    let ahead = &connections.access.ahead;
-    ahead.take();
+    let early = &connections.access.early;
+    early.forget();
     let (of_swarm, projects, serve) = tokio::join!(
         Box::pin(of_swarm(connections, manager, stacks, when)),
         Box::pin(deploy::read_all(connections, stacks)),
         Box::pin(OnHosts::read(connections, connections.run.inventory)),
     );
-    ahead.borrow_mut().projects = projects;
-    ahead.borrow_mut().serve = serve;
+    for (name, draft) in projects {
+        early.put(&name, draft);
+    }
+    if let Some(on_hosts) = serve {
+        early.put(CLUSTER, on_hosts);
+    }
     of_swarm
 }
 
@@ -58,7 +48,8 @@ async fn of_swarm(
     let snapshot = async { having_read_swarm(manager).await.snapshot().await };
     let (swarm, registries) = tokio::join!(snapshot, resolve::registries(connections, manager));
     let swarm = swarm?;
-    connections.access.ahead.borrow_mut().registries = Some(registries);
+    let early = &connections.access.early;
+    early.put(CLUSTER, registries);
 
     let mut stacks = stacks.to_vec();
     stacks.retain(|(_, stack)| connections.run.inventory.compose_on(&stack.name).is_none());
@@ -73,10 +64,11 @@ async fn of_swarm(
         resolve::look_up(connections, manager, &swarm, &questions),
         having_compared_secrets(manager, &stacks, &swarm)
     );
-    let names = stacks.iter().map(|(_, stack)| stack.name.clone());
-    let mut ahead = connections.access.ahead.borrow_mut();
-    ahead.images = names.zip(logins.into_iter().zip(found)).collect();
-    ahead.swarm = Some(swarm.clone());
+    for ((_, stack), images) in stacks.iter().zip(logins.into_iter().zip(found)) {
+        early.put(&stack.name, images);
+    }
+    // For the stage about the stacks that are not in the inventory.
+    early.put(CLUSTER, swarm.clone());
     Ok((swarm, comparing))
 }
 

@@ -187,7 +187,7 @@ impl<'a> Deployments<'a> {
                 return Ok(false);
             }
             self.has_begun.set(true);
-            flow.access.ahead.take();
+            flow.access.early.forget();
             plan.runs_beside(self.beside(stack));
         }
         let _under_way = if plan.shown.project.is_some() { Some(self.projects.read().await) } else { None };

@@ -24,6 +24,7 @@ pub(crate) use instructions::{Instructions, SecretIs, page_address};
 use crate::run::driver::{Outcome, Planned};
 use crate::run::execute;
 use crate::run::nodes::connections::Connections;
+use crate::run::nodes::early_answers::CLUSTER;
 use crate::run::nodes::manager;
 use crate::run::options::Caller;
 use crate::run::stack::served;
@@ -166,7 +167,7 @@ impl Setup {
         others: Others,
     ) -> Self {
         let run = connections.run;
-        let known = connections.access.ahead.borrow_mut().serve.take();
+        let known = connections.access.early.take(CLUSTER);
         let on_hosts = if known.is_some() { known } else { OnHosts::read(connections, inventory).await };
         let Some(OnHosts { looks, libraries }) = on_hosts else { return Self::default() };
         let mut installed = BTreeMap::new();

@@ -18,6 +18,7 @@ use skep_volumes::{listing, new_pins, renames, restored};
 use super::catalog::{self, History};
 use crate::run::execute;
 use crate::run::nodes::connections::Connections;
+use crate::run::nodes::early_answers::CLUSTER;
 use crate::run::nodes::manager;
 use crate::run::options::Caller;
 use crate::run::stages::taken_out;
@@ -86,7 +87,7 @@ impl OtherStacks {
             return Self::default();
         }
         let Some(manager) = manager::of(run, fleet) else { return Self::default() };
-        let known = connections.access.ahead.borrow_mut().swarm.take();
+        let known = connections.access.early.take::<SwarmSnapshot>(CLUSTER);
         let swarm = if known.is_some() {
             known
         } else {

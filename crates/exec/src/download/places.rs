@@ -47,7 +47,6 @@ impl Registries {
     }
 
     /// The same with the certificates of `self`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_engine(self, info: &Value) -> Self {
         Self { authorities: self.authorities, ..Self::of_engine(info) }

@@ -84,7 +84,7 @@ impl<'a> Planner<'a> {
     }
 
     pub(crate) async fn plan(&self, resolve: Resolve, options: &Options) -> Result<Judged, Failure> {
-        let known = self.target.connections.access.ahead.borrow_mut().projects.remove(&self.named.name);
+        let known = self.target.connections.access.early.take(&self.named.name);
         let Draft { mut document, ref local, on_node } = known.unwrap_or_else(|| self.draft());
         let mut found = Box::pin(self.target.read(&document, local, on_node)).await?;
         if let Some(last) = &mut found.on_node.last {

@@ -20,7 +20,6 @@ pub struct Content {
 
 impl Content {
     /// For bytes whose SHA-256 is known.
-    #[doc(hidden)]
     pub fn with_sum(bytes: Vec<u8>, sum: String) -> Self {
         Self { sum, bytes: Arc::new(bytes) }
     }
