@@ -92,9 +92,14 @@ pub(super) fn cannot_be_mounted(view: &ClusterView<'_>, node: &Node, change: &Ch
 
 /// Whether a path lies in an old mount that [`remove_old_mounts`] unmounts.
 pub(super) fn is_on_old_mount(inventory: &Inventory, node: &Node, host: &Host, path: &Path) -> bool {
-    let is_wanted = |at: &PathBuf| points(inventory, node).any(|point| point == at);
-    let left = host.facts.own_mounts.units.iter().filter(|own| own.mounted && !is_wanted(&own.at));
-    left.into_iter().any(|own| path.starts_with(&own.at))
+    let mut mounted = host.facts.own_mounts.units.iter().filter(|own| own.mounted);
+    mounted.any(|own| path.starts_with(&own.at) && is_old_mount(inventory, node, host, &own.at))
+}
+
+/// Whether [`remove_old_mounts`] removes the unit of this mount point.
+pub(super) fn is_old_mount(inventory: &Inventory, node: &Node, host: &Host, at: &Path) -> bool {
+    host.facts.own_mounts.units.iter().any(|own| own.at == at)
+        && points(inventory, node).all(|point| point != at)
 }
 
 /// Applies a rule to the shares of a node. Finds nothing if they were not inspected.

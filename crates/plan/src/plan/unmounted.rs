@@ -12,6 +12,7 @@ use skep_inventory::sharing;
 
 use crate::cluster::{Finding, Host};
 use crate::plan::PhaseName;
+use crate::plan::shares::is_old_mount;
 
 /// Refuses to write the engine's data or a shared directory to a path whose disk is missing.
 pub(super) fn refusals(
@@ -35,7 +36,10 @@ pub(super) fn refusals(
             && is_connected(host, path)
     };
     let missing = data.into_iter().chain(shares).filter(|(_, path)| !is_mounted_first(path));
-    let missing = missing.filter_map(|(what, path)| Some((what, above(&facts.unmounted, &path)?)));
+    // The new server of a share may get its files at the path at which it had mounted them.
+    let mut disks = facts.unmounted.clone();
+    disks.retain(|unmounted| !is_old_mount(inventory, node, host, &unmounted.at));
+    let missing = missing.filter_map(|(what, path)| Some((what, above(&disks, &path)?)));
     missing.map(|(what, unmounted)| refusal(node, what, unmounted)).collect()
 }
 
@@ -91,5 +95,19 @@ mod tests {
         assert_eq!(refused(&world, PhaseName::Engine), 0);
         world.facts_mut("n1").unmounted = unmounted("/srv/ssd");
         assert_eq!(refused(&world, PhaseName::Engine), 1);
+    }
+
+    #[test]
+    fn the_old_mount_of_a_share_is_not_a_disk_of_its_new_server() {
+        let mut world = World::new("home").manager("n1");
+        crate::plan::tests::share(&mut world.inventory);
+        let at = PathBuf::from("/mnt/shared");
+        world.inventory.shares[0].path = at.clone();
+        let by = "/etc/systemd/system/mnt-shared.mount".into();
+        world.facts_mut("n1").unmounted = vec![Unmounted { at: at.clone(), source: "n2:/srv".into(), by }];
+        assert_eq!(refused(&world, PhaseName::Exports), 1, "that unit is the user's");
+        let own = serde_json::json!({"at": at, "unit": "mnt-shared.mount", "text": "", "enabled": true, "mounted": false});
+        world.facts_mut("n1").own_mounts.units.push(serde_json::from_value(own).unwrap());
+        assert_eq!(refused(&world, PhaseName::Exports), 0);
     }
 }
