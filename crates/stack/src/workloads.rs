@@ -12,7 +12,7 @@ use std::path::Path;
 use skep_agent::backup::folders::overlap;
 use skep_agent::backup::volume::SHARE;
 use skep_agent::facts::projects::{ProjectContainer, Projects};
-use skep_docker::{Container, Member, Service, SwarmSnapshot};
+use skep_docker::{Activity, Container, Member, Service, SwarmSnapshot};
 use skep_inventory::model::{Inventory, NodeName, Share};
 use skep_inventory::sharing;
 use skep_plan::cluster::Host;
@@ -205,6 +205,14 @@ impl<'a> Project<'a> {
     /// How its services are. None if its node was not read.
     pub fn health(&self) -> Option<Vec<ProjectHealth>> {
         Some(self.note.judge(&self.node, self.containers?))
+    }
+
+    /// Whether its node was read, and none of its containers runs or restarts.
+    pub fn has_ended(&self) -> bool {
+        let has_ended = |one: &ProjectContainer| {
+            matches!(Activity::of(&one.status), Activity::Succeeded | Activity::Stopped)
+        };
+        self.containers.is_some() && self.containers().all(has_ended)
     }
 
     /// The containers that its node has listed for it.

@@ -3,7 +3,7 @@
 use skep_base::words::list;
 use skep_docker::SwarmSnapshot;
 use skep_plan::away;
-use skep_plan::cluster::{ClusterView, Finding, NextCommand};
+use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity};
 use skep_plan::rules::grouped;
 use skep_stack::compose::{self, ProjectHealth};
 use skep_stack::on_purpose;
@@ -66,11 +66,13 @@ pub(super) fn problems(
     }
     let moved = projects(view, swarm).filter_map(|project| {
         let new = successor(&project, swarm)?;
-        Some(((project.node, new), project.note.name))
+        // A purge has stopped those of a machine that is added again.
+        let severity = if project.has_ended() { Severity::Warning } else { Severity::Error };
+        Some(((project.node, new, severity), project.note.name))
     });
-    for ((node, new), names) in grouped(moved) {
+    for ((node, new, severity), names) in grouped(moved) {
         let message = format!("{node} still has containers of {}, which {new} has taken over", list(&names));
-        let finding = Finding::fixed_by(&node, message, NextCommand::up("removes them"));
+        let finding = Finding::fixed_by(&node, message, NextCommand::up("removes them")).counted_as(severity);
         problems.push(Problem::new(ProblemKind::Differs, Subject::Service(names[0].clone()), finding));
     }
     problems

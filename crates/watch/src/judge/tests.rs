@@ -1,5 +1,6 @@
 use serde_json::{Value, json};
 use skep_agent::facts::Usage;
+use skep_agent::facts::projects::ProjectContainer;
 use skep_agent::host::failing::Failing;
 use skep_inventory::model::Role;
 use skep_world::{World, down, know, lead};
@@ -325,4 +326,28 @@ fn a_further_fault_of_the_backups_is_another_cause_and_other_words_are_not() {
     };
     assert_ne!(cause(None), cause(Some("no route")));
     assert_eq!(cause(Some("timed out")), cause(Some("no route")));
+}
+
+#[test]
+fn the_old_containers_of_a_moved_project_are_an_error_only_while_they_run() {
+    for (status, severity) in [
+        ("Up 2 minutes", Severity::Error),
+        ("Restarting (1) 2 seconds ago", Severity::Error),
+        ("Exited (137) 2 minutes ago", Severity::Warning),
+    ] {
+        let mut world = three();
+        let has = &mut world.facts_mut("n1").surroundings.projects;
+        has.notes.push(include_str!("../../../../tests/fixtures/project/note-v1.json").to_owned());
+        has.containers.push(ProjectContainer {
+            project: "home".to_owned(),
+            status: status.to_owned(),
+            ..ProjectContainer::default()
+        });
+        let heir = json!({"Spec": {"Labels": {"skep.node": "n2", compose::label_key("home"): "{}"}}});
+        let swarm = SwarmSnapshot { members: vec![heir.into()], ..SwarmSnapshot::default() };
+        let look = look_at(&world, Some(swarm), &Ledger::default());
+        let left =
+            look.problems.iter().find(|it| it.finding.message.contains("still has containers of home"));
+        assert_eq!(left.unwrap().finding.severity, severity, "{status}");
+    }
 }
