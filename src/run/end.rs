@@ -14,6 +14,7 @@ use skep_plan::cluster::Finding;
 use skep_plan::plan::CONTROLLER;
 use skep_view::report::Cue;
 
+use crate::run::console::ask;
 use crate::run::options::Caller;
 use crate::run::{Run, exit};
 
@@ -55,6 +56,9 @@ impl Run<'_> {
         next.iter_mut()
             .filter(|command| **command == typed)
             .for_each(|command| *command += &self.repeated_limit());
+        if ask::lacked_terminal(self.common) {
+            next.iter_mut().for_each(|command| *command += " --yes");
+        }
         if exit_code == exit::FAILED && self.would_fail_again(end) {
             next.clear();
         }

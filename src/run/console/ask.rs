@@ -80,6 +80,11 @@ pub(crate) fn confirm(reporter: &SharedReporter, question: &str) -> bool {
     reporter.pause(|| prompt(question)).unwrap_or(false)
 }
 
+/// Whether a plan was shown, but not executed, because skep could not ask.
+pub(crate) fn lacked_terminal(common: &Common) -> bool {
+    common.is_declined() && !can_ask(common)
+}
+
 fn can_ask(common: &Common) -> bool {
     // With `--json` and `--quiet`, the user does not see the plan, so a confirmation would mean nothing.
     !common.json && !common.quiet && std::io::stdin().is_terminal() && std::io::stderr().is_terminal()

@@ -273,7 +273,10 @@ fn without_copies() {
     skep(bench, "up").exits(0);
     bench.lab().stop_node("n1").unwrap();
 
-    bench.skep(&["node", "lost", "n1"]).prints("`skep stack start web_gone` starts it without those data");
+    bench
+        .skep(&["node", "lost", "n1"])
+        .prints("`skep stack start web_gone` starts it without those data")
+        .says(" node lost n1 --yes\n");
     kill_at(bench, "node lost n1", "skep.node=n2");
     skep(bench, "status").exits(1).prints("`skep node lost n1`");
     skep(bench, "up").exits(6).says("`skep node lost n1`");

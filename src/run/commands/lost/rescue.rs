@@ -48,7 +48,7 @@ impl Rescue {
                     arguments.identity.as_ref(),
                 )
                 .await;
-                let help = "it needs its passphrase, or `--identity KEYFILE`; `--new-swarm` goes on without the backup of the swarm";
+                let help = "a backup for a key needs `--identity KEYFILE`, and any other its passphrase; `--new-swarm` goes on without the backup of the swarm";
                 opened
                     .map_err(|failure| failure.help(help))?
                     .map_or(Self::NewSwarm, |backup| Self::Restore(backup.into()))
@@ -86,7 +86,7 @@ impl Rescue {
             ),
             Self::NewSwarm => (
                 "make a new swarm; all containers restart".to_owned(),
-                "the new swarm lacks what is not in your files: other stacks, secrets, networks and labels made by hand, stops, the lock, and the data in anonymous volumes; tags get their newest images",
+                "the new swarm lacks what is not in your files: other stacks, secrets, networks and labels made by hand, the lock, and the data in anonymous volumes; services that you have stopped start again, and tags get their newest images",
                 "named volumes and images stay on their nodes; with a file of `skep swarm backup`, add `--backup FILE`",
             ),
         };
