@@ -10,6 +10,9 @@ use crate::support::{Bench, lasting};
 
 const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
 const IMAGE: &str = "localhost:1/sh:1";
+/// In seconds. Raft's connections have no limit of their own. If no packet has closed the one to a manager that lost its
+/// power, the leader only learns of the boot at TCP's next retransmission, up to 120 s later. An election follows.
+const BACK_AFTER_POWER_CUT: u64 = 120 + 60;
 
 /// n2 acts, and n1 stands by. The repository is still to be made.
 fn two_that_serve() -> House {
@@ -147,7 +150,8 @@ fn nothing_is_left(house: &House) {
     house.bench.lab().start_node("n2").unwrap();
     house.bench.on("n2", "systemctl start docker");
     let is_back = |member: &String| member.ends_with("Ready Reachable") || member.ends_with("Ready Leader");
-    house.bench.settles("n1", |members| members.iter().all(is_back));
+    let late = || Some(house.bench.members("n1")).filter(|members| !members.iter().all(is_back));
+    assert_eq!(lasting(BACK_AFTER_POWER_CUT, late), None);
     house.bench.inventory(&NODES, "");
     house.skep("up --yes --limit n1,n2").exits(0).prints("remove `skep serve`");
     house.skep("up --yes").exits(0).prints("take the login of `skep serve` away");
