@@ -3,8 +3,10 @@
 use std::path::Path;
 
 use skep_exec::fleet::{aliases, this_computer};
+use skep_exec::noted::Note;
+use skep_inventory::backup::{Backup, Secrets, UnreadSecret};
 use skep_inventory::model::{Inventory, NodeName};
-use skep_inventory::{Diagnostic, Diagnostics, Loaded, import};
+use skep_inventory::{Diagnostic, Diagnostics, Loaded, SecretSource, import};
 use skep_plan::cluster::Choices;
 use skep_plan::plan::{placed, templates};
 use skep_view::report::{Cue, Printer};
@@ -147,7 +149,7 @@ impl WholeInventory {
         aliases::look_up(&mut inventory).await;
         // `skep serve` has no secrets of the user, and must not run a command of a commit to get them.
         if let Some(backup) = inventory.backup.as_mut().filter(|_| common.caller == Caller::User) {
-            backup.secrets = backup.read_secrets().await;
+            backup.secrets = read_secrets(backup).await;
         }
         Ok(Self(inventory))
     }
@@ -169,6 +171,17 @@ impl std::ops::Deref for WholeInventory {
     fn deref(&self) -> &Inventory {
         &self.0
     }
+}
+
+/// Their hash is slow on purpose. If they all come from files, the cache keeps it.
+async fn read_secrets(backup: &Backup) -> Result<Secrets, UnreadSecret> {
+    let SecretSource::File(password) = &backup.password else { return backup.read_secrets().await };
+    let logins = Vec::from_iter(backup.targets().map(|(_, login)| login));
+    let files = Vec::from_iter(logins.iter().flatten().chain([&password]).map(|file| file.as_path()));
+    let note = Note::about(&format!("backup {logins:?}"), &files);
+    let secrets = backup.read_secrets_with(note.read()).await?;
+    note.write(&secrets.hash);
+    Ok(secrets)
 }
 
 /// Reports all errors in the user's own templates, before skep connects to any host.

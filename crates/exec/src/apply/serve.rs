@@ -111,7 +111,7 @@ impl Executor<'_> {
         // An interrupted run may have left other files.
         session.output_of(&format!("rm -rf {NEW_FOLDER}"), MOST_PRINTED).await?;
         for (name, content) in files {
-            session.send_file(&format!("{NEW_FOLDER}/{name}"), content.bytes()).await?;
+            session.send_file(&format!("{NEW_FOLDER}/{name}"), content.load()?).await?;
         }
         Ok(())
     }
@@ -152,7 +152,7 @@ impl Executor<'_> {
         let session = self.serving_session(node)?;
         // The user `skep-serve` must be able to enter this folder too.
         session.output_of(&format!("umask 022; mkdir -p $(dirname {AGENT})"), MOST_PRINTED).await?;
-        session.send_file(&format!("{AGENT}.sent"), agent.bytes()).await?;
+        session.send_file(&format!("{AGENT}.sent"), agent.load()?).await?;
         let text = "chmod 700 @AGENT@.sent && sync -d @AGENT@.sent && mv @AGENT@.sent @AGENT@";
         self.serve_script(node, "install the agent of serve", text, &[]).await
     }

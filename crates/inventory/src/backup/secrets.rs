@@ -40,12 +40,21 @@ impl Backup {
     /// # Errors
     /// Fails if a source is missing or wrong.
     pub async fn read_secrets(&self) -> Result<Secrets, UnreadSecret> {
+        self.read_secrets_with(None).await
+    }
+
+    /// The same without the time for their hash, if the caller knows that.
+    ///
+    /// # Errors
+    /// Fails if a source is missing or wrong.
+    pub async fn read_secrets_with(&self, hash: Option<String>) -> Result<Secrets, UnreadSecret> {
         let password = self.password().await?;
         let logins =
             self.targets().map(|(target, path)| path.map(|path| credentials(path, target)).transpose());
         let logins: Vec<_> = logins.collect::<Result<_, _>>()?;
         let texts: Vec<_> = logins.iter().map(|login| login.as_deref().unwrap_or("")).collect();
-        let hash = slow_hash(&format!("{}\n{}", password.expose_secret(), texts.join("\0")));
+        let hash =
+            hash.unwrap_or_else(|| slow_hash(&format!("{}\n{}", password.expose_secret(), texts.join("\0"))));
         let mut logins = logins.into_iter().map(|login| login.map(SecretString::from));
         Ok(Secrets { password, credentials: logins.next().flatten(), further: logins.collect(), hash })
     }

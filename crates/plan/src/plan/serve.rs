@@ -1,6 +1,7 @@
 //! What nodes need for `skep serve`: the program, its settings, its keys and its logins.
 
 mod action;
+mod content;
 mod host_sums;
 mod places;
 mod settings;
@@ -12,7 +13,8 @@ use skep_agent::resource::{Key, Observed, directory};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_inventory::serve::{GitAddress, ServePolicy};
 
-pub use action::{Content, Rights, ServeAction, look_command};
+pub use action::{Rights, ServeAction, look_command};
+pub use content::Content;
 pub use host_sums::ONLY_BY_UP;
 pub use host_sums::{files_key, host_sums, project_key};
 pub use places::{

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -23,7 +24,7 @@ use skep_plan::plan::serve::{
 };
 
 use super::program::{Glibc, Programs};
-use crate::fleet::Agents;
+use crate::fleet::{Agents, Build};
 
 /// The cost of the hash of the page's password: log N, r and p. Checking a password takes 8 MB on the manager.
 const COST: (u8, u32, u32) = (13, 8, 4);
@@ -85,12 +86,8 @@ impl<'a> FileSources<'a> {
     pub fn agents(&mut self) -> Result<&BTreeMap<String, Content>, Fault> {
         let read = || -> io::Result<_> {
             let agents = Agents::find(self.folder)?;
-            agents
-                .iter()
-                .map(|(machine, build)| {
-                    Ok((machine.to_owned(), Content::with_sum(build.binary()?, build.hash.clone())))
-                })
-                .collect()
+            let builds = agents.iter().filter_map(|(machine, _)| Some((machine, agents.get(machine)?)));
+            Ok(builds.map(|(machine, build)| (machine.to_owned(), unpacked(Arc::clone(build)))).collect())
         };
         let agents = self.agents.take().map_or_else(read, Ok);
         Ok(self.agents.insert(agents.map_err(|error| Fault::new("the agents", error))?))
@@ -118,6 +115,12 @@ impl<'a> FileSources<'a> {
         });
         Ok(files.into_iter().map(|(name, file)| (name.to_owned(), file)).chain(agents).collect())
     }
+}
+
+fn unpacked(agent: Arc<Build>) -> Content {
+    Content::on_demand(agent.hash.clone(), move || {
+        agent.binary().map_err(|error| Fault::new("the agent", error))
+    })
 }
 
 fn sent(bytes: impl Into<Vec<u8>>) -> WantedFile {

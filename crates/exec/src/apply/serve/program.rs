@@ -4,24 +4,23 @@ use std::collections::BTreeMap;
 use std::env::consts::ARCH;
 use std::fmt;
 use std::fs;
-use std::io::{self, Read};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use elf::ElfBytes;
 use elf::abi::VER_FLG_WEAK;
 use elf::endian::AnyEndian;
+use serde::{Deserialize, Serialize};
 use skep_agent::host::Fault;
 use skep_agent::resource::file::sha256;
 use skep_inventory::model::NodeName;
 use skep_plan::plan::serve::Content;
 
 use crate::fleet::HostSession;
-use crate::fleet::this_computer;
 use crate::fleet::this_computer::IS_LINUX;
+use crate::noted::Note;
 
 /// A version of the C library.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Glibc(u32, u32);
 
 impl Glibc {
@@ -56,7 +55,7 @@ impl fmt::Display for Glibc {
 pub struct Programs<'a> {
     /// The folder in which the user keeps programs for other architectures.
     folder: Option<&'a Path>,
-    read: BTreeMap<PathBuf, Content>,
+    read: BTreeMap<PathBuf, Program>,
 }
 
 impl<'a> Programs<'a> {
@@ -83,8 +82,8 @@ impl<'a> Programs<'a> {
         let mut cause = format!("it needs skep for {machine} to run `skep serve`");
         for path in places.into_iter().filter(|path| path.is_file()) {
             let program = self.read(&path)?;
-            match has.zip(Glibc::needed_by(program.bytes())).filter(|(has, needs)| has < needs) {
-                None => return Ok(program),
+            match has.zip(program.needs).filter(|(has, needs)| has < needs) {
+                None => return Ok(program.content),
                 Some((has, needs)) => {
                     let path = path.display();
                     cause = format!("it cannot run `skep serve`: it has {has}, and {path} needs {needs}");
@@ -97,31 +96,45 @@ impl<'a> Programs<'a> {
         Err(Fault::new(node, cause).help(help))
     }
 
-    fn read(&mut self, path: &Path) -> Result<Content, Fault> {
+    fn read(&mut self, path: &Path) -> Result<Program, Fault> {
         if let Some(program) = self.read.get(path) {
             return Ok(program.clone());
         }
-        let program = with_noted_sum(path).map_err(|error| Fault::new(path.display(), error))?;
+        let program = Program::at(path)?;
         Ok(self.read.entry(path.to_owned()).or_insert(program).clone())
     }
 }
 
-/// Reads a program. Its sum takes longer than all else in an idle run, so the cache keeps it until the file changes.
-fn with_noted_sum(path: &Path) -> io::Result<Content> {
-    let mut file = fs::File::open(path)?;
-    let about = file.metadata()?;
-    let version = format!("{} {} {}.{} ", about.ino(), about.len(), about.ctime(), about.ctime_nsec());
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)?;
-    let folder = this_computer::folder("XDG_CACHE_HOME", ".cache").join("sums");
-    let note = folder.join(path.file_name().unwrap_or_default());
-    let noted = fs::read_to_string(&note).unwrap_or_default();
-    if let Some(sum) = noted.strip_prefix(&version).filter(|sum| sum.len() == 64) {
-        return Ok(Content::with_sum(bytes, sum.to_owned()));
+#[derive(Clone)]
+struct Program {
+    content: Content,
+    needs: Option<Glibc>,
+}
+
+impl Program {
+    /// Reading it would take longer than all else in an idle run, so the cache keeps what a plan has to know.
+    fn at(path: &Path) -> Result<Self, Fault> {
+        let note = Note::about("program", &[path]);
+        let (sum, needs): (String, _) = match note.read().and_then(|text| serde_json::from_str(&text).ok()) {
+            Some(known) => known,
+            None => {
+                let bytes = fs::read(path).map_err(|error| Fault::new(path.display(), error))?;
+                let found = (sha256(&bytes), Glibc::needed_by(&bytes));
+                note.write(&serde_json::json!(found).to_string());
+                found
+            }
+        };
+        let path = path.to_owned();
+        Ok(Self { content: Content::on_demand(sum.clone(), move || read_unchanged(&path, &sum)), needs })
     }
-    let sum = sha256(&bytes);
-    let _ = fs::create_dir_all(folder).and_then(|()| fs::write(note, version + &sum));
-    Ok(Content::with_sum(bytes, sum))
+}
+
+fn read_unchanged(path: &Path, sum: &str) -> Result<Vec<u8>, Fault> {
+    let bytes = fs::read(path).map_err(|error| Fault::new(path.display(), error))?;
+    if sha256(&bytes) != sum {
+        return Err(Fault::new(path.display(), "it has changed since the plan").help("run `skep up` again"));
+    }
+    Ok(bytes)
 }
 
 /// Where a build for an architecture may be: in the user's folder, in `lib/skep` of an installation or of an unpacked
@@ -153,6 +166,15 @@ mod tests {
         assert_eq!(found, folders.map(|folder| Path::new(folder).join("skep-riscv64")));
         let own = places(None, Path::new("/usr/bin/skep"), ARCH);
         assert_eq!(own.contains(&"/usr/bin/skep".into()), IS_LINUX);
+    }
+
+    #[test]
+    fn a_program_that_has_changed_since_the_plan_is_not_sent() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "planned").unwrap();
+        let program = Program::at(file.path()).unwrap();
+        fs::write(&file, "another").unwrap();
+        assert_eq!(program.content.load().unwrap_err().cause, "it has changed since the plan");
     }
 
     #[test]

@@ -1,46 +1,12 @@
 //! The steps that install and remove `skep serve`.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use skep_agent::resource::file::sha256;
 use skep_base::words::list;
 use skep_inventory::model::{Inventory, NodeName};
 
-use super::{AGENT, KnownNode, needs_agents};
-
-/// The content of a file, which may be a secret. It is neither printed nor written to a journal.
-#[derive(Clone, Default, PartialEq, Eq)]
-pub struct Content {
-    pub(crate) sum: String,
-    bytes: Arc<Vec<u8>>,
-}
-
-impl Content {
-    /// For bytes whose SHA-256 is known.
-    pub fn with_sum(bytes: Vec<u8>, sum: String) -> Self {
-        Self { sum, bytes: Arc::new(bytes) }
-    }
-
-    /// Keeps these bytes. Clones share them.
-    pub fn new(bytes: impl Into<Vec<u8>>) -> Self {
-        let bytes = bytes.into();
-        Self { sum: sha256(&bytes), bytes: Arc::new(bytes) }
-    }
-
-    /// What the node gets.
-    pub fn bytes(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
-impl fmt::Debug for Content {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Content").finish_non_exhaustive()
-    }
-}
+use super::{AGENT, Content, KnownNode, needs_agents};
 
 /// What `skep serve` may do on a node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
