@@ -3,6 +3,7 @@
 //! hyper sends a request only after the last answer, so this writes them itself.
 
 use std::fmt;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -48,6 +49,19 @@ impl Answers {
 }
 
 impl Api {
+    /// From now on, each snapshot takes one round trip, for this engine and its clones. That needs a second relay.
+    pub fn pipeline_snapshots(&self) {
+        self.relay.pipelines_snapshots.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) async fn having_read_if_pipelined(&self, paths: &[&str]) -> Self {
+        if self.relay.pipelines_snapshots.load(Ordering::Relaxed) {
+            self.having_read(paths).await
+        } else {
+            self.clone()
+        }
+    }
+
     /// Sends GET requests together. The result is the same engine, which answers each of them once without a round trip.
     pub async fn having_read(&self, paths: &[&str]) -> Self {
         self.having_asked(paths.iter().map(|path| ((*path).to_owned(), None)).collect()).await
@@ -60,13 +74,23 @@ impl Api {
         }
         let begun = Instant::now();
         let answers = timeout(LIMIT, self.exchange(&requests)).await.unwrap_or_default().unwrap_or_default();
+        if answers.len() < requests.len() {
+            // Otherwise each poll of a silent engine would wait twice.
+            self.relay.pipelines_snapshots.store(false, Ordering::Relaxed);
+        }
         tracing::debug!(ms = begun.elapsed().as_millis(), "engine: {} requests together", answers.len());
         let answers = Answers(Mutex::new(requests.into_iter().zip(answers).collect()));
         Self { ahead: Arc::new(answers), ..self.clone() }
     }
 
     async fn exchange(&self, requests: &[Request]) -> Option<Vec<Answer>> {
-        let (mut output, mut input) = tokio::io::split(self.relay.stream().await.ok()?);
+        // The stream is taken out while it is in use. If the exchange fails or is cancelled, it is dropped.
+        let mut kept = self.relay.pipeline.lock().await;
+        let mut stream = match kept.take() {
+            Some(stream) => stream,
+            None => self.relay.stream().await.ok()?,
+        };
+        let (mut output, mut input) = tokio::io::split(&mut stream);
         let send = async {
             input.write_all(String::from_iter(requests.iter().map(text)).as_bytes()).await?;
             input.flush().await
@@ -82,7 +106,11 @@ impl Api {
             }
             Ok(answers)
         };
-        tokio::try_join!(send, receive).ok().map(|((), answers)| answers)
+        let ((), answers) = tokio::try_join!(send, receive).ok()?;
+        if answers.len() == requests.len() {
+            *kept = Some(stream);
+        }
+        Some(answers)
     }
 }
 
@@ -136,6 +164,31 @@ mod tests {
         for text in [WHOLE, CHUNKED].map(str::as_bytes) {
             assert!((0..text.len()).all(|end| first_answer(&text[..end]).is_none()));
         }
+    }
+
+    #[tokio::test]
+    async fn snapshots_share_one_relay_and_wait_for_no_single_answer() {
+        let (near, mut far) = tokio::io::duplex(4096);
+        let near = Mutex::new(Some(near));
+        let api =
+            Api::new(move || std::future::ready(Ok(locked(&near).take().expect("one relay is enough"))));
+        api.pipeline_snapshots();
+        let engine = async {
+            for _ in 0..2 {
+                let mut asked = Vec::new();
+                while !asked.ends_with(text(&("/nodes".to_owned(), None)).as_bytes()) {
+                    far.read_buf(&mut asked).await.unwrap();
+                }
+                far.write_all("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]".repeat(3).as_bytes())
+                    .await
+                    .unwrap();
+            }
+        };
+        let polls = async {
+            api.task_snapshot().await.unwrap();
+            api.task_snapshot().await.unwrap();
+        };
+        tokio::join!(engine, polls);
     }
 
     #[tokio::test]

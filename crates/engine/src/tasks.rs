@@ -10,9 +10,27 @@ use super::{Api, Engine, Error};
 /// Its filter is `{"scope":["swarm"]}`.
 const SWARM_NETWORKS: &str = "/networks?filters=%7B%22scope%22%3A%5B%22swarm%22%5D%7D";
 
+const TASK_LISTS: &[&str] = &["/services", "/tasks", "/nodes"];
+const ALL_LISTS: &[&str] = &[SWARM_NETWORKS, "/configs", "/secrets", "/services", "/tasks", "/nodes"];
+
 impl Api {
-    /// Lists the services, tasks and members. The engine must be a manager.
+    /// Lists the services, tasks, members, networks, configs and secrets. The engine must be a manager.
+    pub async fn snapshot(&self) -> Result<SwarmSnapshot, Error> {
+        let api = self.having_read_if_pipelined(ALL_LISTS).await;
+        Ok(SwarmSnapshot {
+            networks: api.swarm_networks().await?,
+            configs: api.objects("list the configs", "/configs").await?,
+            secrets: api.objects("list the secrets", "/secrets").await?,
+            ..api.list_tasks().await?
+        })
+    }
+
+    /// Lists only the services, tasks and members.
     pub async fn task_snapshot(&self) -> Result<SwarmSnapshot, Error> {
+        self.having_read_if_pipelined(TASK_LISTS).await.list_tasks().await
+    }
+
+    async fn list_tasks(&self) -> Result<SwarmSnapshot, Error> {
         let mut swarm = SwarmSnapshot {
             services: self.objects("list the services", "/services").await?,
             tasks: self.objects("list the tasks", "/tasks").await?,
@@ -44,11 +62,6 @@ impl Api {
     /// The networks of the swarm.
     pub async fn swarm_networks(&self) -> Result<Vec<Network>, Error> {
         self.objects("list the networks", SWARM_NETWORKS).await
-    }
-
-    /// Reads all lists of the swarm, as [`Self::having_read`] does.
-    pub async fn having_read_swarm(&self) -> Self {
-        self.having_read(&[SWARM_NETWORKS, "/configs", "/secrets", "/services", "/tasks", "/nodes"]).await
     }
 
     /// Reads a list of objects of one kind.

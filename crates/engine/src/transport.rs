@@ -5,6 +5,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bollard::BollardRequest;
 use bollard::errors::Error as ApiError;
@@ -42,6 +43,9 @@ type Dial = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Se
 pub(super) struct Relay {
     dial: Dial,
     open: Mutex<Option<SendRequest<Body>>>,
+    /// A second one, for requests that are [sent together](super::pipeline).
+    pub(super) pipeline: Mutex<Option<Box<dyn Stream>>>,
+    pub(super) pipelines_snapshots: AtomicBool,
 }
 
 impl std::fmt::Debug for Relay {
@@ -52,7 +56,7 @@ impl std::fmt::Debug for Relay {
 
 impl Relay {
     pub(super) fn new(dial: Dial) -> Self {
-        Self { dial, open: Mutex::default() }
+        Self { dial, open: Mutex::default(), pipeline: Mutex::default(), pipelines_snapshots: false.into() }
     }
 
     /// Another relay to the same engine.

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::{Manager, Resolve};
-use skep_exec::together::{having_compared_secrets, having_read_swarm};
+use skep_exec::together::having_compared_secrets;
 use skep_stack::convert::Stack;
 use skep_stack::load::Project;
 use skep_stack::login::Logins;
@@ -45,8 +45,8 @@ async fn of_swarm(
     stacks: &[&(Project, Stack)],
     when: Resolve,
 ) -> Result<(SwarmSnapshot, Manager), Failure> {
-    let snapshot = async { having_read_swarm(manager).await.snapshot().await };
-    let (swarm, registries) = tokio::join!(snapshot, resolve::registries(connections, manager));
+    manager.api().pipeline_snapshots();
+    let (swarm, registries) = tokio::join!(manager.snapshot(), resolve::registries(connections, manager));
     let swarm = swarm?;
     let early = &connections.access.early;
     early.put(CLUSTER, registries);

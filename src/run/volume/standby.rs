@@ -7,7 +7,6 @@ use skep_base::words::list;
 use skep_docker::SwarmSnapshot;
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::agent_commands::AgentCommands;
-use skep_exec::together::having_read_swarm;
 use skep_inventory::model::NodeName;
 use skep_plan::plan::layout::Layout;
 use skep_stack::image::Image;
@@ -52,7 +51,8 @@ pub(crate) async fn prepare(connections: Connections<'_>, manager: &Manager) {
     if run.inventory.backup.iter().all(|backup| backup.every.is_empty()) || run.stop.is_asked() {
         return;
     }
-    let swarm = having_read_swarm(manager).await.snapshot().await;
+    manager.api().pipeline_snapshots();
+    let swarm = manager.snapshot().await;
     let Some(swarm) = run.unread.note("the nodes that stand by", swarm) else { return };
     for (image, need) in
         needs(&connections, |node| run.choices.includes(node), swarm, Layout::of(run.inventory)).await

@@ -10,6 +10,7 @@ mod jobs;
 pub(super) mod logs;
 mod networks;
 mod pins;
+mod poll;
 mod remove;
 mod send;
 
@@ -18,12 +19,9 @@ mod wait;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
 
-use serde_json::json;
 use skep_docker::Network;
 use skep_docker::SwarmSnapshot;
-use skep_docker::Task;
 use skep_engine::{Api, Error, SOCKET, query};
 use tokio::sync::Mutex;
 
@@ -45,13 +43,12 @@ pub const START_LIMIT: std::time::Duration = std::time::Duration::from_secs(600)
 #[derive(Debug, Clone)]
 pub struct Manager {
     api: Api,
-    /// The last poll of a wait, with its beginning. Waits that go on together share it.
-    last_poll: Arc<Mutex<Option<(Instant, SwarmSnapshot)>>>,
+    polls: Arc<Mutex<poll::Polls>>,
 }
 
 impl Manager {
     pub(crate) fn of(api: Api) -> Self {
-        Self { api, last_poll: Arc::default() }
+        Self { api, polls: Arc::default() }
     }
 
     /// Reaches the engine through the agent of a host. Connections are opened when they are first needed.
@@ -80,12 +77,7 @@ impl Manager {
     /// # Errors
     /// If the engine does not answer, or is not a manager.
     pub async fn snapshot(&self) -> Result<SwarmSnapshot, Error> {
-        let mut swarm = SwarmSnapshot {
-            networks: self.api.swarm_networks().await?,
-            configs: self.api.objects("list the configs", "/configs").await?,
-            secrets: self.api.objects("list the secrets", "/secrets").await?,
-            ..self.task_snapshot().await?
-        };
+        let mut swarm = self.api.snapshot().await?;
         let unlisted = self.unlisted_networks(&swarm).await?;
         swarm.networks.extend(unlisted);
         Ok(swarm)
@@ -114,24 +106,5 @@ impl Manager {
     /// As [`Manager::snapshot`].
     pub async fn task_snapshot(&self) -> Result<SwarmSnapshot, Error> {
         self.api.task_snapshot().await
-    }
-
-    /// The same, and asks which tasks of these services are up to date. Tasks do not show all that this depends on.
-    /// The result is not older than `since`.
-    async fn look(&self, ids: &[&str], since: Instant) -> Result<SwarmSnapshot, Error> {
-        let mut last_poll = self.last_poll.lock().await;
-        let mut swarm = match &*last_poll {
-            Some((begun, swarm)) if *begun >= since => swarm.clone(),
-            _ => last_poll.insert((Instant::now(), self.task_snapshot().await?)).1.clone(),
-        };
-        let known = swarm.services.iter().map(|service| service.id());
-        let ids: Vec<_> = known.filter(|id| ids.contains(id)).collect();
-        if !ids.is_empty() {
-            let filters = query(&json!({ "service": ids, "_up-to-date": ["true"] }).to_string());
-            let current: Vec<Task> =
-                self.api.objects("list the tasks", &format!("/tasks?filters={filters}")).await?;
-            swarm.current = Some(current.iter().map(|task| task.id().to_owned()).collect());
-        }
-        Ok(swarm)
     }
 }

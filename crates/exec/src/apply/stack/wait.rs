@@ -132,7 +132,7 @@ impl<'a> Watch<'a> {
         let since = Instant::now() + pause / 4;
         sleep(pause).await;
         let ids: Vec<_> = self.followed.iter().map(|one| one.service.id()).collect();
-        let swarm = self.manager.look(&ids, since).await;
+        let swarm = self.manager.polls.lock().await.poll(&self.manager.api, &ids, since).await;
         for one in std::mem::take(&mut self.followed) {
             match &swarm {
                 Ok(swarm) => self.judge(one, swarm).await,
