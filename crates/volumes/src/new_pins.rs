@@ -13,7 +13,7 @@ use skep_plan::cluster::hardware::of_disk;
 use skep_plan::cluster::volume_backups::contents;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::{PhaseName, Plan};
-use skep_stack::local_files::{data_of, own_data};
+use skep_stack::local_files::{data_of, own_data, uses};
 use skep_stack::pins::{self, NewLabel};
 
 use super::copies::{how_to_choose, is_unique, used_on, warning};
@@ -55,7 +55,9 @@ pub fn wanted(specs: &[Spec], swarm: &SwarmSnapshot, inventory: &Inventory) -> B
 /// With backups, each volume that should exist only once gets a pin.
 fn with_one_copy(specs: &[Spec], swarm: &SwarmSnapshot, backup: &Backup) -> Vec<String> {
     let staying = swarm.specs().filter(|running| specs.iter().all(|spec| spec.name() != running.name()));
-    let all: Vec<_> = specs.iter().chain(staying).cloned().collect();
+    let data = Vec::from_iter(specs.iter().flat_map(own_data));
+    let has_some = |spec: &&Spec| data.iter().any(|name| uses(spec, name) || pins::of(spec).contains(name));
+    let all: Vec<_> = specs.iter().chain(staying.filter(has_some)).cloned().collect();
     let matters = |name: &String| match rule_for(&backup.volumes, name) {
         rule if is_folder(name) => rule.is_some_and(VolumeRule::is_copied),
         rule => rule != Some(&VolumeRule::Cache),
@@ -63,8 +65,9 @@ fn with_one_copy(specs: &[Spec], swarm: &SwarmSnapshot, backup: &Backup) -> Vec<
     // Services that the user keeps apart only have volumes with the same name.
     let has_common_node =
         |name: &String| swarm.members.iter().any(|member| allows(member, followers(name, &all)));
-    let data = specs.iter().flat_map(own_data);
-    data.filter(|name| matters(name) && is_unique(name, all.iter()) && has_common_node(name)).collect()
+    data.into_iter()
+        .filter(|name| matters(name) && is_unique(name, all.iter()) && has_common_node(name))
+        .collect()
 }
 
 /// A node that has left the swarm and joined again has its files, but not their label.
