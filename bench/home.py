@@ -56,16 +56,16 @@ class Home:
         self.hosts.ask(REGISTRY)
 
     def measure(self) -> Results:
-        self.idle("an empty swarm")
+        self.idle("an empty swarm", 3 * self.rounds)
         self.fill()
-        self.idle("the home")
+        self.idle("the home", 3 * self.rounds)
         for _ in self.with_each_delay():
             for _ in range(self.rounds):
                 self.edit()
                 self.add_new("one new stack", 1)
                 self.add_new("twelve new stacks", NEW)
         self.grow()
-        self.idle("ten times the stacks")
+        self.idle("ten times the stacks", self.rounds)
         return self.results
 
     def with_each_delay(self) -> Iterable[None]:
@@ -116,10 +116,10 @@ class Home:
         self.hosts.ask(f"for n in $(seq 0 {PROJECTS - 1}); do docker compose -p hand$n down -v; done")
         output(self.up)
 
-    def idle(self, name: str) -> None:
+    def idle(self, name: str, rounds: int) -> None:
         output(self.up)
         for _ in self.with_each_delay():
-            for _ in range(2 * self.rounds + 3):
+            for _ in range(rounds):
                 self.run(f"up, {name}", Tool(self.up, NOTHING))
                 self.run(f"plan, {name}", Tool(self.hosts.skep("plan"), NOTHING))
 
