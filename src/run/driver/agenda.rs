@@ -11,9 +11,9 @@ use skep_plan::plan::{Phase, Step};
 
 use super::outcome::Outcomes;
 use crate::run::failure::Failure;
+use crate::run::nodes::loss::Loss;
 use crate::run::options::Common;
 use crate::run::stack::{self, Stacks};
-use crate::run::stages::lost_nodes::Loss;
 use crate::run::stages::{Need, Stage};
 
 #[derive(Default)]

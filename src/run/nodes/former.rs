@@ -13,8 +13,8 @@ use skep_plan::cluster::{Finding, Host, Obstacle, membership};
 use skep_plan::former::{LABEL, Machine, Machines};
 
 use super::connections::Connections;
+use super::loss::Loss;
 use super::read_hosts::GLANCE;
-use crate::run::stages::lost_nodes::Loss;
 use crate::run::{Fleet, Run};
 
 const CHECK: &str = "whether an old machine boots again";

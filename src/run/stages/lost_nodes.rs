@@ -1,7 +1,5 @@
 //! The stages for nodes that `skep node lost` has taken out of the inventory. They do nothing in other runs.
 
-mod loss;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_base::words::list;
@@ -16,10 +14,10 @@ use skep_volumes::estate::{Estate, Needs};
 use skep_volumes::restore::{self, Restore};
 use skep_wait::Wait;
 
-pub(crate) use self::loss::Loss;
 use super::restoring;
 use crate::run::driver::{Agenda, Outcome, Planned};
 use crate::run::execute;
+use crate::run::nodes::loss::Loss;
 use crate::run::nodes::{former, settle};
 use crate::run::volume::backups::Backups;
 use crate::run::volume::restore::{Selection, choose};
