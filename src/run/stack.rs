@@ -21,6 +21,7 @@ pub(crate) mod read_ahead;
 pub(crate) mod remove;
 mod rivals;
 pub(crate) mod rollback;
+pub(crate) mod schedule;
 mod select;
 pub(crate) mod served;
 pub(crate) mod spread;

@@ -29,6 +29,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_stands_by_and_takes_over", standby::standby),
         ("the_login_of_serve_only_reads", standby::login),
         ("serve_says_deployed_only_if_the_commit_runs", truth::truth),
+        ("serve_waits_for_independent_stacks_together", truth::together),
         ("serve_calls_no_work_of_skep_a_change_by_hand", truth::own_work),
         ("the_login_of_serve_is_never_left_with_an_account", standby::account),
         ("only_one_manager_acts_after_the_first_has_booted_last", standby::late_boot),

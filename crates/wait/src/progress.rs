@@ -8,7 +8,7 @@ tokio::task_local! {
     static OF_STEP: Box<Show>;
 }
 
-static OF_RUN: Mutex<Option<Weak<Show>>> = Mutex::new(None);
+static OF_RUNS: Mutex<Vec<Weak<Show>>> = Mutex::new(Vec::new());
 
 /// Gets the lines of all waits outside of steps, until it is dropped.
 pub struct Listener {
@@ -16,10 +16,12 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Takes the place of the last one.
+    /// Takes the place of earlier ones while it exists.
     pub fn new(show: impl Fn(String) + Send + Sync + 'static) -> Self {
         let show: Arc<Show> = Arc::new(show);
-        *OF_RUN.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::downgrade(&show));
+        let mut all = OF_RUNS.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|earlier| earlier.strong_count() > 0);
+        all.push(Arc::downgrade(&show));
         Self { _show: show }
     }
 }
@@ -36,7 +38,7 @@ pub(super) fn show(line: String) {
     if OF_STEP.try_with(|show| show(line.clone())).is_ok() {
         return;
     }
-    let of_run = OF_RUN.lock().unwrap_or_else(PoisonError::into_inner).as_ref().and_then(Weak::upgrade);
+    let of_run = OF_RUNS.lock().unwrap_or_else(PoisonError::into_inner).iter().rev().find_map(Weak::upgrade);
     if let Some(show) = of_run {
         show(line);
     }
@@ -55,6 +57,7 @@ mod tests {
         };
         let listener = Listener::new(to("run"));
         of_step(to("step"), async { show("1".to_owned()) }).await;
+        drop(Listener::new(to("a shorter run")));
         show("2".to_owned());
         drop(listener);
         show("3".to_owned());

@@ -103,7 +103,7 @@ impl<'a> Prepared<'a> {
     }
 
     /// Leaves the services of these stacks out of its comparison, because their own deployments may go on meanwhile.
-    pub(super) fn runs_beside(&mut self, stacks: BTreeSet<String>) {
+    pub(crate) fn runs_beside(&mut self, stacks: BTreeSet<String>) {
         if let Some(Work::Swarm(work)) = &mut self.work {
             work.change.runs_beside(stacks);
         }

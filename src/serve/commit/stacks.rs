@@ -1,5 +1,6 @@
-//! Deploys the services that a commit changes, as `skep stack deploy` does.
+//! Deploys the services that a commit changes, as `skep up` does. Each stack has a run of its own.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
@@ -20,11 +21,10 @@ use skep_volumes::new_pins;
 use super::read::{CommitFiles, binds};
 use super::{Findings, compare, return_of};
 use crate::run::failure::Failure;
-use crate::run::stack::START_LIMIT;
-use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
-
+use crate::run::stack::deploy::{Prepared, carry_out};
+use crate::run::stack::schedule::{Schedule, Slot, calm_swarm};
+use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
-
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
 
@@ -40,63 +40,97 @@ pub(super) struct Deployment<'a> {
 
 impl Deployment<'_> {
     pub(super) async fn run(&self, findings: &mut Findings) {
-        let mut failed = Vec::new();
-        for (read, named) in self.files.stacks.iter().zip(&self.files.inventory.stacks) {
-            let deployed = match named.needs.iter().find(|needed| failed.contains(needed)) {
-                Some(needed) => {
-                    Err(Failure::usage(format!("{} is not deployed, because {needed} failed", named.name)))
-                }
-                None => self.stack(read, findings).await,
-            };
-            if let Err(failure) = deployed {
-                findings.fail(self.reconciler, &failure);
-                failed.push(&named.name);
-            }
-        }
+        let swarm = match self.reconciler.manager.snapshot().await {
+            Ok(swarm) => swarm,
+            Err(error) => return findings.fail(self.reconciler, &error.into()),
+        };
+        let CommitFiles { inventory, stacks, .. } = self.files;
+        let has_work = |place: usize| !self.changed(&stacks[place]).is_empty();
+        let schedule = Schedule::new(inventory, &swarm, stacks.iter().map(|read| &read.1), has_work);
+        let findings = &RefCell::new(findings);
+        let one = async |slot: &Slot<'_>| {
+            let deployed = Box::pin(self.stack(slot, findings)).await;
+            deployed.inspect_err(|failure| findings.borrow_mut().fail(self.reconciler, failure)).is_ok()
+        };
+        schedule.run(one).await;
     }
 
-    async fn stack(&self, read: &(Project, Stack), findings: &mut Findings) -> Result<(), Failure> {
-        let stack = &read.1;
-        let mut deployed = self.ledger.sources.get(&stack.name).cloned().unwrap_or_default();
+    /// The sum of each service as it was last deployed.
+    fn deployed(&self, stack: &Stack) -> BTreeMap<String, String> {
+        self.ledger.sources.get(&stack.name).cloned().unwrap_or_default()
+    }
+
+    /// The keys of the services that are new, changed or gone, and not paused.
+    fn changed(&self, read: &(Project, Stack)) -> BTreeSet<String> {
+        let deployed = self.deployed(&read.1);
         let wanted = sources::of(self.key, read, &self.files.inventory);
-        let mut changed = changed(&deployed, &wanted);
-        changed.retain(|key| !self.ledger.is_paused(&stack.name, key));
+        let keys = deployed.keys().chain(wanted.keys());
+        let changed = keys.filter(|key| deployed.get(*key) != wanted.get(*key));
+        changed.filter(|key| !self.ledger.is_paused(&read.1.name, key)).cloned().collect()
+    }
+
+    async fn stack(&self, slot: &Slot<'_>, findings: &RefCell<&mut Findings>) -> Result<(), Failure> {
+        let read @ (_, stack) = &self.files.stacks[slot.place];
+        if let Some(needed) = slot.await_predecessors().await {
+            return Err(Failure::usage(format!("{} is not deployed, because {needed} failed", stack.name)));
+        }
+        slot.take_turn().await;
+        let mut changed = self.changed(read);
         for key in self.rejected(stack, &changed, findings).await? {
             changed.retain(|own| own != key && !self.is_project(stack));
         }
         for service in stack.services.iter().filter(|service| self.lacks_files(service)) {
-            findings.waiting.extend(changed.remove(&service.key).then(|| service.name.clone()));
+            findings.borrow_mut().waiting.extend(changed.remove(&service.key).then(|| service.name.clone()));
         }
         if changed.is_empty() {
             return Ok(());
         }
         let swarm = self.reconciler.manager.task_snapshot().await?;
-        let due = stack.services.iter().filter(|service| changed.contains(&service.key));
-        let specs: Vec<_> = due.map(|service| service.spec().clone()).collect();
-        let absent = self.absent_node(&stack.name, &swarm).map(return_of);
-        findings.waiting.extend(absent.clone().filter(|part| !findings.waiting.contains(part)));
-        let mut needs = self.files.inventory.stack(&stack.name).into_iter().flat_map(|named| &named.needs);
-        let has_to_wait = if absent.is_some() || needs.any(|needed| findings.await_nodes.contains(needed)) {
-            findings.await_nodes.push(stack.name.clone());
-            true
-        } else if self.is_project(stack) {
-            self.project_waits(stack)
-        } else {
-            specs.iter().any(|spec| self.needs_up(spec, &swarm)) || self.cannot_pin(&specs, &swarm)
-        };
-        if has_to_wait || self.behind.contains(&project_key(&stack.name)) {
-            findings.waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
+        if self.has_to_wait(stack, &changed, &swarm, &mut findings.borrow_mut()) {
+            findings.borrow_mut().waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
             return Ok(());
         }
         // After a failure or a kill, the swarm may have either version, so even a revert has to deploy these.
+        let mut deployed = self.deployed(stack);
         deployed.extend(changed.iter().map(|key| (key.clone(), String::new())));
-        self.reconciler
-            .note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone())))
-            .await?;
-        self.deploy(read, &changed).await?;
+        self.note_deployed(stack, &deployed).await?;
+        Box::pin(self.deploy(slot, &changed)).await?;
+        let wanted = sources::of(self.key, read, &self.files.inventory);
         deployed.retain(|key, _| !changed.contains(key));
         deployed.extend(wanted.into_iter().filter(|(key, _)| changed.contains(key)));
-        self.reconciler.note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone()))).await
+        // Stacks that end together would use up each other's tries to write the ledger.
+        slot.take_turn().await;
+        self.note_deployed(stack, &deployed).await
+    }
+
+    async fn note_deployed(&self, stack: &Stack, sums: &BTreeMap<String, String>) -> Result<(), Failure> {
+        self.reconciler.note(|ledger| drop(ledger.sources.insert(stack.name.clone(), sums.clone()))).await
+    }
+
+    /// Whether these services wait for a node, or for `skep up`.
+    fn has_to_wait(
+        &self,
+        stack: &Stack,
+        changed: &BTreeSet<String>,
+        swarm: &SwarmSnapshot,
+        findings: &mut Findings,
+    ) -> bool {
+        let absent = self.absent_node(&stack.name, swarm).map(return_of);
+        findings.waiting.extend(absent.clone().filter(|part| !findings.waiting.contains(part)));
+        let mut needs = self.files.inventory.stack(&stack.name).into_iter().flat_map(|named| &named.needs);
+        if absent.is_some() || needs.any(|needed| findings.await_nodes.contains(needed)) {
+            findings.await_nodes.push(stack.name.clone());
+            return true;
+        }
+        if self.behind.contains(&project_key(&stack.name)) {
+            return true;
+        }
+        if self.is_project(stack) {
+            return self.project_waits(stack);
+        }
+        let due = stack.services.iter().filter(|service| changed.contains(&service.key));
+        let specs: Vec<_> = due.map(|service| service.spec().clone()).collect();
+        specs.iter().any(|spec| self.needs_up(spec, swarm)) || self.cannot_pin(&specs, swarm)
     }
 
     /// The keys of the services whose files still name the image that a rollback has taken from them.
@@ -104,7 +138,7 @@ impl Deployment<'_> {
         &self,
         stack: &'s Stack,
         changed: &BTreeSet<String>,
-        findings: &mut Findings,
+        findings: &RefCell<&mut Findings>,
     ) -> Result<Vec<&'s String>, Failure> {
         let mut keys = Vec::new();
         for service in
@@ -120,7 +154,7 @@ impl Deployment<'_> {
                 let failure = Failure::usage(format!(
                     "{name} does not get {image} again, which a rollback has taken back"
                 ));
-                findings.fail(self.reconciler, &failure.help(Ledger::AFTER_ROLLBACK));
+                findings.borrow_mut().fail(self.reconciler, &failure.help(Ledger::AFTER_ROLLBACK));
             }
             keys.push(key);
         }
@@ -174,36 +208,24 @@ impl Deployment<'_> {
         behind.any(|placed| binds(service).any(|path| path.starts_with(&placed.to)))
     }
 
-    async fn deploy(&self, read: &(Project, Stack), changed: &BTreeSet<String>) -> Result<(), Failure> {
-        let (manager, stack) = (&self.reconciler.manager, &read.1);
-        // The external network of a project is often a bridge of its node.
-        let observed = if self.is_project(stack) {
-            manager.snapshot().await?
-        } else {
-            self.observe_with_networks(stack).await?
-        };
-        let running = of_stack(&observed.services, &stack.name).map(|service| service.name().to_owned());
-        let mut kept: Vec<_> =
-            running.chain(stack.services.iter().map(|service| service.name.clone())).collect();
-        kept.retain(|name| !changed.iter().any(|key| *name == format!("{}_{key}", stack.name)));
-        let options = Options { prune: true, kept, ..Options::default() };
+    async fn deploy(&self, slot: &Slot<'_>, changed: &BTreeSet<String>) -> Result<(), Failure> {
+        let read @ (_, stack) = &self.files.stacks[slot.place];
         let mut run =
             Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
         let causes = note_failures(&mut run);
-        let flow = compare::workflow(self.reconciler, run, &stack.name).await;
-        // Only `serve.images` decides when a tag gets another image.
-        let prepared = Prepared::make(
-            flow.connections(),
-            manager,
-            &observed,
-            read,
-            Resolve::Changed,
-            &options,
-            Some(self.commit),
-        )
-        .await?;
-        let how = DeployMode::alone(START_LIMIT);
-        let went_well = match carry_out(&flow, manager, &prepared, how).await {
+        let mut flow = compare::workflow(self.reconciler, run, &stack.name).await;
+        let is_next = slot.is_next();
+        let mut prepared = Box::pin(self.plan(&flow, read, changed)).await;
+        if !is_next && slot.may_lack_others(&prepared) {
+            flow.connections().leave().await;
+            slot.stand_back().await;
+            slot.take_turn().await;
+            flow = compare::workflow(self.reconciler, flow.run, &stack.name).await;
+            prepared = Box::pin(self.plan(&flow, read, changed)).await;
+        }
+        let mut prepared = prepared?;
+        prepared.runs_beside(slot.beside());
+        let went_well = match carry_out(&flow, &self.reconciler.manager, &prepared, slot.mode()).await {
             // It has gone back to its last files, and another try would only stop it again.
             Err(failure) if self.is_project(stack) && !locked(&causes).is_empty() => {
                 flow.run.print_failure(&failure);
@@ -220,10 +242,36 @@ impl Deployment<'_> {
         if went_well { Ok(()) } else { Err(failure) }
     }
 
-    /// Makes the external networks that the swarm lacks.
-    async fn observe_with_networks(&self, stack: &Stack) -> Result<SwarmSnapshot, Failure> {
+    async fn plan<'r>(
+        &self,
+        flow: &Workflow<'_>,
+        read @ (_, stack): &'r (Project, Stack),
+        changed: &BTreeSet<String>,
+    ) -> Result<Prepared<'r>, Failure> {
         let manager = &self.reconciler.manager;
-        let mut observed = manager.snapshot().await?;
+        let mut observed = calm_swarm(manager, || flow.run.stop.is_asked()).await?;
+        // The external network of a project is often a bridge of its node.
+        if !self.is_project(stack) {
+            observed = self.add_networks(stack, observed).await?;
+        }
+        let running = of_stack(&observed.services, &stack.name).map(|service| service.name().to_owned());
+        let mut kept: Vec<_> =
+            running.chain(stack.services.iter().map(|service| service.name.clone())).collect();
+        kept.retain(|name| !changed.iter().any(|key| *name == format!("{}_{key}", stack.name)));
+        let options = &Options { prune: true, kept, ..Options::default() };
+        // Only `serve.images` decides when a tag gets another image.
+        let resolve = Resolve::Changed;
+        Prepared::make(flow.connections(), manager, &observed, read, resolve, options, Some(self.commit))
+            .await
+    }
+
+    /// Makes the external networks that the swarm lacks, and returns the swarm with them.
+    async fn add_networks(
+        &self,
+        stack: &Stack,
+        mut observed: SwarmSnapshot,
+    ) -> Result<SwarmSnapshot, Failure> {
+        let manager = &self.reconciler.manager;
         for network in
             stack.networks.iter().filter(|network| network.spec.is_none() && !network.is_of_the_node())
         {
@@ -248,14 +296,4 @@ pub(in crate::serve) fn note_failures(run: &mut Run<'_>) -> Arc<Mutex<Vec<String
         shown(event);
     });
     causes
-}
-
-/// The services that are new, changed or gone.
-fn changed(deployed: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>) -> BTreeSet<String> {
-    deployed
-        .keys()
-        .chain(wanted.keys())
-        .filter(|key| deployed.get(*key) != wanted.get(*key))
-        .cloned()
-        .collect()
 }

@@ -5,6 +5,7 @@ use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
 use std::process::Command;
+use std::time::Duration;
 
 use age::secrecy::ExposeSecret;
 
@@ -67,6 +68,38 @@ pub(super) fn own_work() {
     house.skep("node drain n1 --yes").exits(0);
     house.skep("serve status").exits(1).prints("0/1 running");
     house.skep("node activate n1 --yes").exits(0);
+}
+
+/// `a` only gets healthy once the last stacks run, so stacks that go in turn would never end.
+pub(super) fn together() {
+    let house = &install("served-together");
+    let write = |name: &str, image: &str, rest: &str| {
+        let app = service("app", image, &format!("{rest}{ON_HOST}"));
+        house.write(&format!("{name}.yml"), format!("services:\n{app}{HOST_NETWORK}"));
+    };
+    write("slow", IMAGE, "healthcheck: {test: [CMD, cat, /go], interval: 1s, start_period: 10m}, ");
+    write("broken", "localhost:1/sh:broken", "");
+    write("plain", IMAGE, "");
+    let stacks = "{web: {files: [web.yml]}, a: {files: [slow.yml]}, c: {files: [plain.yml], needs: [a]},
+  d: {files: [broken.yml]}, e: {files: [plain.yml], needs: [d]}, f: {files: [plain.yml]}, g: {files: [plain.yml]}}";
+    inventory(house, stacks, "");
+    commit(house, "slow.yml broken.yml plain.yml");
+    let running = "docker service ls --format '{{.Name}} {{.Replicas}}' | grep -v '^d_\\|^web_' | xargs";
+    std::thread::scope(|threads| {
+        let now = threads.spawn(|| house.skep("serve now"));
+        house.bench.settles_within(Duration::from_secs(300), "n1", running, "a_app 0/1 f_app 1/1 g_app 1/1");
+        house.bench.on("n1", "docker exec $(docker ps -qf name=a_app) sh -c ': >/go'");
+        now.join().unwrap().exits(1).prints("e is not deployed, because d failed");
+    });
+    house.bench.settles_to("n1", running, "a_app 1/1 c_app 1/1 f_app 1/1 g_app 1/1");
+
+    // No stack takes the update of another one for damage, and the ledger gets each of them.
+    write("plain", IMAGE, "environment: {WORD: two}, ");
+    inventory(house, &stacks.replace("broken.yml", "plain.yml"), "");
+    commit(house, "");
+    house.skep("serve now").exits(0).never("restarted by skep");
+    house.skep("serve status").exits(0).prints(" deployed ");
+    house.skep("plan --exit-code").exits(0);
 }
 
 /// `serve` has no `hosts`, so only the user can switch.
