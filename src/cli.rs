@@ -6,6 +6,7 @@ mod audit;
 mod bundle;
 mod complete;
 mod demo;
+mod help;
 mod image;
 mod init;
 mod inventory;
@@ -32,8 +33,10 @@ mod volume;
 use std::process::ExitCode;
 
 use args::{Arguments, Command};
+use clap::error::ErrorKind;
 use clap::parser::ValueSource;
-use clap::{CommandFactory, FromArgMatches};
+use clap::{ArgMatches, CommandFactory, FromArgMatches};
+use help::Detail;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use skep_exec::fleet::this_computer::IS_LINUX;
 
@@ -80,7 +83,7 @@ fn require_linux(what: &str, help: &str) -> Result<(), Failure> {
 
 /// Parses the command line. Commands that read an inventory look for it in the folders above too.
 fn arguments() -> Arguments {
-    let typed = Arguments::command().get_matches();
+    let typed = Arguments::command().try_get_matches().unwrap_or_else(|error| help_or_exit(&error));
     let mut arguments = Arguments::from_arg_matches(&typed).unwrap_or_else(|error| error.exit());
     let writes_new = typed
         .subcommand()
@@ -89,6 +92,19 @@ fn arguments() -> Arguments {
         arguments.common.inventory = skep_inventory::nearest();
     }
     arguments
+}
+
+/// Prints the help or the error, and ends the process.
+fn help_or_exit(error: &clap::Error) -> ArgMatches {
+    match error.kind() {
+        ErrorKind::DisplayHelp if std::env::args_os().all(|word| word != "-h") => {
+            help::commands(Detail::Full).get_matches()
+        }
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            help::commands(Detail::Usual).get_matches()
+        }
+        _ => error.exit(),
+    }
 }
 
 async fn run(arguments: Arguments) -> Result<u8, Failure> {

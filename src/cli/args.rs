@@ -16,8 +16,8 @@ const EXAMPLES: &str = "Examples:
   skep init pi@192.168.2.1 192.168.2.2 192.168.2.3   write inventory/cluster.yml
   skep plan                                          show what would change
   skep up                                            show the changes, ask, make them, verify
-  skep status                                        show the leader, and how many managers may fail
-  skep lab demo                                      try all of this on throwaway nodes on this computer
+  skep status                                        show the leader, and what is wrong
+  skep lab demo                                      try all of this on throwaway nodes
 
 Exit codes: `skep help exit-codes`.";
 
@@ -61,7 +61,7 @@ pub(super) enum Command {
     /// Check an inventory, show it with all defaults, or import one from another tool
     #[command(subcommand)]
     Inventory(inventory::Arguments),
-    /// Find hosts that answer SSH, and propose inventory lines for new ones; does not log in
+    /// Find hosts that answer SSH, and propose inventory lines for them; does not log in
     #[command(
         after_help = "Examples:\n  skep scan                       the networks that this computer is in\n  skep scan 192.168.2.0/24\n  skep scan 192.168.2.7 --timeout 5\n  skep scan --json | jq -r 'select(.node == null).address'"
     )]
@@ -91,7 +91,7 @@ pub(super) enum Command {
     /// Bring your own images to the nodes; list and remove images there
     #[command(subcommand)]
     Image(image::ImageCommand),
-    /// Write all packages and images of the inventory into one file, for a place without internet
+    /// Write all packages and images into one file, for a place without internet
     #[command(
         after_help = "Examples:\n  skep bundle site.tar            with internet, and one node of each kind\n  skep up --bundle site.tar       without internet"
     )]

@@ -3,9 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use clap::CommandFactory;
-
-use super::args::Arguments;
+use super::help::{self, Detail};
 use crate::run::exit;
 use crate::run::failure::Failure;
 
@@ -19,7 +17,7 @@ fn write(folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     // The folder may have the pages of other programs.
     let own = tempfile::tempdir()?;
-    clap_mangen::generate_to(explained(Arguments::command()), own.path())?;
+    clap_mangen::generate_to(help::commands(Detail::Full), own.path())?;
     for entry in fs::read_dir(own.path())? {
         let page = entry?;
         // The help of a command ends with examples, but clap calls this section EXTRA.
@@ -27,9 +25,4 @@ fn write(folder: &Path) -> io::Result<()> {
         fs::write(folder.join(page.file_name()), text)?;
     }
     Ok(())
-}
-
-/// Makes the pages describe every option, even those that `-h` leaves out.
-fn explained(command: clap::Command) -> clap::Command {
-    command.mut_args(|argument| argument.hide_short_help(false)).mut_subcommands(explained)
 }

@@ -56,7 +56,7 @@ enum ServeCommand {
         #[arg(short = 'n', long, value_name = "N", default_value_t = 20)]
         last: usize,
     },
-    /// Look now, try again what has failed, and wait for the result
+    /// Poll now, try again what has failed, and wait for the result
     Now {
         /// Also take back what was changed by hand, so that all services are as the commit says
         #[arg(long)]

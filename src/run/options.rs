@@ -24,16 +24,16 @@ pub(crate) struct Common {
     /// Folder with your own templates, instead of the one in the inventory
     #[arg(long, global = true, value_name = "DIR", hide_short_help = true)]
     pub(crate) templates: Option<PathBuf>,
-    /// Change only these nodes (comma-separated); commands that cannot do that refuse it
+    /// Only these nodes; a command that could change others refuses it
     #[arg(long, global = true, value_name = "NODE,…", value_delimiter = ',', value_parser = node_name, add = ArgValueCandidates::new(candidates::nodes))]
     pub(crate) limit: Vec<NodeName>,
-    /// Print events as JSON lines; commands that ask for confirmation need --yes
+    /// Print JSON lines; commands that ask need --yes
     #[arg(long, global = true)]
     pub(crate) json: bool,
-    /// Print errors only; commands that ask for confirmation need --yes
+    /// Print errors only; commands that ask need --yes
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub(crate) quiet: bool,
-    /// Print every step, text, warning and note; with -vv also each login and request
+    /// Print every step and note; with -vv also each login and request
     #[arg(short, long, global = true, action = ArgAction::Count)]
     pub(crate) verbose: u8,
     /// Do not ask for confirmation
@@ -48,7 +48,7 @@ pub(crate) struct Common {
     /// Take packages and images from this file of `skep bundle`
     #[arg(long, global = true, value_name = "FILE", conflicts_with = "download", hide_short_help = true)]
     pub(crate) bundle: Option<PathBuf>,
-    /// Trust the keys of hosts that known_hosts does not list yet, without asking
+    /// Trust the keys of hosts that known_hosts does not list yet
     #[arg(long, global = true)]
     pub(crate) accept_new_host_keys: bool,
     /// Folder with the agents, if they are not inside skep or next to it

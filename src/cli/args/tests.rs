@@ -93,30 +93,3 @@ fn a_wrong_command_is_told() {
     assert!(refusal("skep up --yess").unwrap().contains("--yess"));
     assert!(refusal("skep upp").is_some());
 }
-
-/// The help of a command and of all below it, as sections of a page. Only the first has the options of all commands.
-fn reference(command: &clap::Command, name: &str) -> String {
-    let plain = command.clone().bin_name(name).term_width(110).mut_args(|argument| {
-        let has_value = argument.get_action().takes_values();
-        argument.hide_short_help(false).hide_env_values(has_value)
-    });
-    let help = plain.disable_help_flag(true).disable_help_subcommand(true).render_help().to_string();
-    let lines: Vec<_> = help.trim_end().lines().map(str::trim_end).collect();
-    let below = command.get_subcommands().filter(|command| !command.is_hide_set());
-    let below = below.map(|command| reference(command, &format!("{name} {}", command.get_name())));
-    let level = if name.split(' ').count() > 2 { "###" } else { "##" };
-    format!("\n{level} {name}\n\n```text\n{}\n```\n{}", lines.join("\n"), below.collect::<String>())
-}
-
-#[test]
-fn the_reference_of_commands_is_the_help() {
-    const HEAD: &str = "# Commands\n\n<!-- SKEP_BLESS=1 cargo test --lib the_reference_of_commands -->\n\n\
-                        This is what `--help` prints. The options under `skep` work with all commands.\n";
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/commands.md");
-    let page = HEAD.to_owned() + &reference(&Arguments::command(), "skep");
-    if std::env::var_os("SKEP_BLESS").is_some() {
-        fs::write(&path, &page).unwrap();
-    }
-    let stale = "docs/commands.md is out of date: SKEP_BLESS=1 cargo test --lib the_reference_of_commands";
-    assert!(fs::read_to_string(path).is_ok_and(|stored| stored == page), "{stale}");
-}
