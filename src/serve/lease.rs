@@ -1,4 +1,4 @@
-//! Lets only one node deploy at a time, even if two believe that it is their turn. It needs no common clock: the holder
+//! Lets only one node deploy at a time, even if two believe that it is their turn. It needs no common clock: the owner
 //! keeps increasing a number in the ledger, and others take over only if that number stands still.
 
 use std::time::Duration;
@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::run::failure::Failure;
 
-/// How often the holder increases the number.
+/// How often the owner increases the number.
 const BEAT: Duration = Duration::from_secs(5);
-/// The holder stops its work if it could not do that for this long.
+/// The owner stops its work if it could not do that for this long.
 const GIVE_UP: Duration = Duration::from_secs(20);
 /// Others take over after this time.
 const TAKE_OVER: Duration = Duration::from_secs(30);
@@ -39,7 +39,7 @@ pub(super) async fn holding<T>(
 
 /// Gives the lease back if this node has it, also that of a look that was killed.
 pub(super) async fn release(node: &NodeName) {
-    let release = |ledger: &mut Ledger| drop(ledger.lease.take_if(|(holder, _)| holder == node));
+    let release = |ledger: &mut Ledger| drop(ledger.lease.take_if(|(owner, _)| owner == node));
     let _ = ledger::change(Manager::local().api(), release).await;
 }
 
@@ -68,7 +68,7 @@ async fn take(api: &Api, node: &NodeName) -> Result<Instant, Failure> {
 /// Returns when the lease may be lost.
 async fn keep(api: &Api, node: &NodeName, mut renewed: Instant) {
     let beat = |ledger: &mut Ledger| {
-        ledger.lease.as_mut().filter(|(holder, _)| holder == node).map(|(_, beat)| *beat += 1)
+        ledger.lease.as_mut().filter(|(owner, _)| owner == node).map(|(_, beat)| *beat += 1)
     };
     loop {
         sleep(BEAT).await;

@@ -19,18 +19,18 @@ const NAMES: &[&str] = &["agent-", "skep-agent"];
 /// Tells the agent that holds the lock at `path` to leave. Does nothing if the agent has left meanwhile.
 ///
 /// # Errors
-/// Fails if the lock file does not name its holder, or if the holder is not an agent of skep.
+/// Fails if the lock file does not name its process, or if that is not an agent of skep.
 pub(super) fn tell_to_leave(path: &Path, owner: &LockOwner) -> io::Result<()> {
     let Some(Holder { pid, .. }) = owner.holder else {
         return Err(io::Error::other("the lock file does not say which process holds the lock"));
     };
-    // The order matters: if the process ends after the first check, the second one finds no holder.
+    // The order matters: if the process ends after the first check, the second one finds no lock.
     let is_agent = is_agent(pid);
-    let holders = holders(&fs::read_to_string("/proc/locks")?, fs::metadata(path)?.ino());
-    if holders.is_empty() {
+    let lockers = lockers(&fs::read_to_string("/proc/locks")?, fs::metadata(path)?.ino());
+    if lockers.is_empty() {
         return Ok(());
     }
-    if !is_agent || !holders.contains(&pid) {
+    if !is_agent || !lockers.contains(&pid) {
         return Err(io::Error::other(format!(
             "the lock file names process {pid}, which is not a skep-agent that holds the lock"
         )));
@@ -44,14 +44,14 @@ pub(super) fn tell_to_leave(path: &Path, owner: &LockOwner) -> io::Result<()> {
 
 /// The processes for which the kernel holds a lock on the file with this inode. `/proc/locks` has lines such as
 /// `3: FLOCK  ADVISORY  WRITE 812 00:19:1234 0 EOF`: process, device and inode.
-fn holders(locks: &str, inode: u64) -> Vec<u32> {
-    let holder = |line: &str| {
+fn lockers(locks: &str, inode: u64) -> Vec<u32> {
+    let locker = |line: &str| {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let [_, "FLOCK", _, "WRITE", holder, file, ..] = words[..] else { return None };
+        let [_, "FLOCK", _, "WRITE", locker, file, ..] = words[..] else { return None };
         let same = file.rsplit(':').next()?.parse() == Ok(inode);
-        holder.parse().ok().filter(|_| same)
+        locker.parse().ok().filter(|_| same)
     };
-    locks.lines().filter_map(holder).collect()
+    locks.lines().filter_map(locker).collect()
 }
 
 /// Whether a process is an agent. If an emulator runs the agent, only the command line shows this: the emulator and its
@@ -75,9 +75,9 @@ mod tests {
         let locks = "1: POSIX  ADVISORY  WRITE 7 00:19:42 0 EOF\n2: FLOCK  ADVISORY  WRITE 812 00:19:1234 0 EOF\n\
                      2: -> FLOCK  ADVISORY  WRITE 813 00:19:1234 0 EOF\n3: FLOCK  ADVISORY  READ 9 00:19:1234 0 EOF\n";
         for (inode, expected) in [(1234, &[812][..]), (123, &[]), (42, &[])] {
-            assert_eq!(holders(locks, inode), expected, "{inode}");
+            assert_eq!(lockers(locks, inode), expected, "{inode}");
         }
-        assert!(holders("", 1).is_empty());
+        assert!(lockers("", 1).is_empty());
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! The host's run lock: one run at a time changes a host.
 //!
-//! The kernel holds the lock for the agent's process (flock), so the lock ends with its holder: a lost connection,
-//! `kill -9` or a power cut leaves no stale lock. The lock file names the current holder, or the last one. A holder can
-//! be alive although its controller is not (such as a laptop asleep). The file therefore also says when the holder last
+//! The kernel holds the lock for the agent's process (flock), so the lock ends with its owner: a lost connection,
+//! `kill -9` or a power cut leaves no stale lock. The lock file names the current owner, or the last one. An owner can
+//! be alive although its controller is not (such as a laptop asleep). The file therefore also says when the owner last
 //! heard from its controller.
 
 use std::fs::{self, File};
@@ -25,12 +25,12 @@ pub const PATH: &str = "/run/skep/lock";
 /// How old the recorded time of the controller's last message may get, in seconds.
 const HEARD_PRECISION: u64 = 5;
 
-/// A held lock, which is released when dropped. The file keeps the name of the last holder, for [`Claim::Again`].
+/// A held lock, which is released when dropped. The file keeps the name of the last owner, for [`Claim::Again`].
 #[derive(Debug)]
 pub struct Lock {
     file: Flock<File>,
     owner: LockOwner,
-    holder: Holder,
+    agent: Holder,
 }
 
 /// The result of [`take`].
@@ -44,11 +44,11 @@ pub enum Taken {
     Passed(LockOwner),
 }
 
-/// Takes the lock at `path` for `owner`, or returns its holder. If `claim` allows it, the holder is told to leave, and
+/// Takes the lock at `path` for `owner`, or returns the run that has it. If `claim` allows it, that run is told to leave, and
 /// [`LockOwner::finishing`] is set.
 ///
 /// # Errors
-/// Fails if the file cannot be used, or if the holder cannot be told to leave.
+/// Fails if the file cannot be used, or if that run cannot be told to leave.
 pub fn take(path: &Path, owner: &LockOwner, claim: Claim) -> io::Result<Taken> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
@@ -69,14 +69,14 @@ pub fn take(path: &Path, owner: &LockOwner, claim: Claim) -> io::Result<Taken> {
 pub fn run(path: &Path) -> Option<String> {
     let mut file = File::open(path).ok()?;
     let (inode, owner) = (file.metadata().ok()?.ino(), read(&mut file)?);
-    let holder = owner.holder.filter(|holder| uptime().saturating_sub(holder.heard) < SILENCE_S)?;
-    let (process, inode) = (format!(" {} ", holder.pid), format!(":{inode} "));
+    let agent = owner.holder.filter(|agent| uptime().saturating_sub(agent.heard) < SILENCE_S)?;
+    let (process, inode) = (format!(" {} ", agent.pid), format!(":{inode} "));
     let locks = fs::read_to_string("/proc/locks").ok()?;
     locks.lines().any(|line| line.contains(&process) && line.contains(&inode)).then_some(owner.reason)
 }
 
 fn theirs(path: &Path, file: File, owner: &LockOwner, claim: Claim) -> io::Result<Taken> {
-    let mut theirs = holder(file);
+    let mut theirs = owner_in(file);
     let told = match claim {
         Claim::Free => false,
         Claim::Again => theirs.same_run(owner),
@@ -91,8 +91,8 @@ fn theirs(path: &Path, file: File, owner: &LockOwner, claim: Claim) -> io::Resul
 
 impl Lock {
     fn begin(file: Flock<File>, owner: &LockOwner) -> io::Result<Self> {
-        let holder = Holder { pid: process::id(), heard: uptime(), silent: 0, step: None };
-        let mut lock = Self { file, owner: owner.clone(), holder };
+        let agent = Holder { pid: process::id(), heard: uptime(), silent: 0, step: None };
+        let mut lock = Self { file, owner: owner.clone(), agent };
         lock.write()?;
         Ok(lock)
     }
@@ -126,10 +126,10 @@ impl Lock {
     /// Fails if the file cannot be written.
     pub fn heard(&mut self) -> io::Result<()> {
         let now = uptime();
-        if now < self.holder.heard + HEARD_PRECISION {
+        if now < self.agent.heard + HEARD_PRECISION {
             return Ok(());
         }
-        self.holder.heard = now;
+        self.agent.heard = now;
         self.write()
     }
 
@@ -138,14 +138,14 @@ impl Lock {
     /// # Errors
     /// Fails if the file cannot be written.
     pub fn step(&mut self, title: Option<String>) -> io::Result<()> {
-        self.holder.step = title;
+        self.agent.step = title;
         self.write()
     }
 
     /// Overwrites the file at once, and fills the rest of a longer text with spaces. If the file were emptied first, a
     /// second run would find no name while this agent waits for a processor or a disk.
     fn write(&mut self) -> io::Result<()> {
-        let named = LockOwner { holder: Some(self.holder.clone()), ..self.owner.clone() };
+        let named = LockOwner { holder: Some(self.agent.clone()), ..self.owner.clone() };
         let mut text = serde_json::to_vec(&named)?;
         let old_length = usize::try_from(self.file.metadata()?.len()).unwrap_or_default();
         text.resize(text.len().max(old_length), b' ');
@@ -154,13 +154,13 @@ impl Lock {
 }
 
 /// Reads who holds the lock. A new file is empty for a moment, and a read can meet a write, so a few attempts are made.
-fn holder(mut file: File) -> LockOwner {
+fn owner_in(mut file: File) -> LockOwner {
     let wait =
         Wait::new("the owner of the lock", Duration::from_millis(100)).every(Duration::from_millis(10));
     loop {
         if let Some(mut owner) = read(&mut file) {
-            if let Some(holder) = &mut owner.holder {
-                holder.silent = uptime().saturating_sub(holder.heard);
+            if let Some(agent) = &mut owner.holder {
+                agent.silent = uptime().saturating_sub(agent.heard);
             }
             return owner;
         }
@@ -207,7 +207,7 @@ mod tests {
         }
     }
 
-    /// The holder as a second run sees it, without its agent.
+    /// The owner as a second run sees it, without its agent.
     fn theirs(path: &Path) -> LockOwner {
         match take(path, &owner("second"), Claim::Free).expect("the file can be made") {
             Taken::Theirs(owner) => LockOwner { holder: None, ..owner },
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn the_holder_is_named_until_it_lets_go() {
+    fn the_owner_is_named_until_it_lets_go() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("skep/lock");
         let mut lock = ours(&path, "first", Claim::Free);
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_is_never_empty_while_the_holder_writes_it() {
+    fn the_file_is_never_empty_while_the_owner_writes_it() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("lock");
         let mut lock = ours(&path, "first", Claim::Free);
@@ -258,7 +258,7 @@ mod tests {
         };
         let mut lock = ours(&path, "first", Claim::Free);
         assert!(becomes(Some("skep up")));
-        lock.holder.heard = lock.holder.heard.saturating_sub(SILENCE_S);
+        lock.agent.heard = lock.agent.heard.saturating_sub(SILENCE_S);
         lock.step(None).expect("the file can be written");
         assert!(becomes(None));
         lock.heard().expect("the file can be written");
@@ -268,26 +268,26 @@ mod tests {
     }
 
     #[test]
-    fn the_holders_agent_its_step_and_its_silence_are_told() {
+    fn the_owners_agent_its_step_and_its_silence_are_told() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("lock");
         let mut lock = ours(&path, "first", Claim::Free);
         lock.step(Some("install docker.io".to_owned())).expect("the file can be written");
-        lock.holder.heard = lock.holder.heard.saturating_sub(SILENCE_S);
+        lock.agent.heard = lock.agent.heard.saturating_sub(SILENCE_S);
         lock.write().expect("the file can be written");
         let told = |path: &Path| match take(path, &owner("second"), Claim::Free) {
             Ok(Taken::Theirs(owner)) => owner,
             other => panic!("the lock is held: {other:?}"),
         };
-        let holder = told(&path).holder.expect("it is an agent of skep");
-        assert_eq!((holder.pid, holder.step.as_deref()), (process::id(), Some("install docker.io")));
+        let agent = told(&path).holder.expect("it is an agent of skep");
+        assert_eq!((agent.pid, agent.step.as_deref()), (process::id(), Some("install docker.io")));
         assert!(told(&path).silent().is_some_and(|silent| (SILENCE_S..SILENCE_S + 60).contains(&silent)));
         lock.heard().expect("the file can be written");
         assert_eq!(told(&path).silent(), None);
     }
 
     #[test]
-    fn a_holder_that_does_not_say_who_it_is_still_holds() {
+    fn an_owner_that_does_not_say_who_it_is_still_holds() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("lock");
         let lock = ours(&path, "first", Claim::Free);
@@ -307,7 +307,7 @@ mod tests {
             Taken::Passed(since) => assert!(since.same_run(&owner("second"))),
             other => panic!("another run had it: {other:?}"),
         }
-        // A reboot deletes the file: no earlier holder is known.
+        // A reboot deletes the file: no earlier owner is known.
         fs::remove_file(&path).expect("it is there");
         drop(ours(&path, "first", Claim::Again));
     }

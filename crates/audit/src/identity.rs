@@ -165,12 +165,12 @@ fn addresses(case: &CheckInput<'_>) -> Vec<Finding> {
 
 /// Nodes that have the same hardware address on the same network.
 fn same_macs(case: &CheckInput<'_>, chosen: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
-    let holders = grouped(case.subjects().filter_map(|subject| {
+    let owners = grouped(case.subjects().filter_map(|subject| {
         let address = chosen.get(&subject.node.name)?;
         let own = subject.interface_with(address.addr()).filter(|own| !own.mac.is_empty())?;
         Some(((&own.mac, address.trunc()), (&subject.node.name, &own.name)))
     }));
-    let shared = holders.iter().filter(|(_, nodes)| nodes.len() > 1).map(|((mac, network), nodes)| {
+    let shared = owners.iter().filter(|(_, nodes)| nodes.len() > 1).map(|((mac, network), nodes)| {
         Finding::error(format!("several nodes have the same MAC, {mac}, in {network}"))
             .seen_all(
                 nodes.iter().map(|(node, link)| (format!("getifaddrs on {node}"), format!("{link} {mac}"))),

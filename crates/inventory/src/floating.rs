@@ -36,7 +36,7 @@ pub struct Floating {
     pub place: Position,
     /// The address.
     pub address: Ipv4Addr,
-    /// What must answer on its holder.
+    /// What must answer on the node that carries it.
     #[serde(flatten)]
     pub probe: Probe,
     /// The nodes that may hold it.

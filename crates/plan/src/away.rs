@@ -7,7 +7,7 @@ use skep_docker::AWAY;
 use skep_inventory::model::NodeName;
 use skep_inventory::sharing;
 
-use crate::cluster::floating::{self, holders, sockets};
+use crate::cluster::floating::{self, carriers, sockets};
 use crate::cluster::membership::is_manager;
 use crate::cluster::quorum::quorum;
 use crate::cluster::{ClusterView, Finding, Host, join, labelled_name};
@@ -74,9 +74,9 @@ pub fn floating_findings(
     awaits_deployment: &dyn Fn(u16) -> bool,
     rests: impl Fn(u16) -> bool,
 ) -> Vec<Finding> {
-    let holders = holders(view);
+    let carriers = carriers(view);
     let mut needed = sockets(view);
-    needed.retain(|socket| !holders[socket.ip()].is_empty() || !rests(socket.port()));
+    needed.retain(|socket| !carriers[socket.ip()].is_empty() || !rests(socket.port()));
     floating::findings_of(view, needed, awaits_deployment)
 }
 

@@ -176,14 +176,14 @@ pub(super) fn follow(spec: &mut Spec, running: Option<&Service>, members: &[Memb
 pub(super) fn conflict(spec: &Spec, members: &[Member]) -> Option<(String, String)> {
     let wanted = *eligible(&unpinned(spec), members).first()?;
     let volume = of(spec).into_iter().find(|volume| place(wanted, volume).is_none())?;
-    let holder = labelled(members, &volume).first()?.name();
+    let home = labelled(members, &volume).first()?.name();
     let help = format!(
         "deploy it without constraints of your own, and run `skep volume move {} {}`; if its files do not matter, give it \
          the label `{ANYWHERE}: \"true\"` under `deploy`",
         typed_word(&volume),
         wanted.name()
     );
-    Some((format!("{volume} is on {holder}, but its other constraints or its image need another node"), help))
+    Some((format!("{volume} is on {home}, but its other constraints or its image need another node"), help))
 }
 
 /// How to get a node with this label. None if it is not the label of a volume.

@@ -56,8 +56,8 @@ const HANGING: Gauge = ("share_hanging_service", "A service that hangs on the sh
 const BACKED_UP: Gauge = ("volume_backup_timestamp_seconds", "The time of the last backup, or 0.");
 const FREEZE: Gauge =
     ("volume_backup_freeze_seconds", "How long containers were frozen for the last backup.");
-const HOLDERS: Gauge = ("floating_address_holders", "How many nodes hold the address.");
-const HOLDER: Gauge = ("floating_address_info", "A node that holds the address.");
+const CARRIERS: Gauge = ("floating_address_holders", "How many nodes hold the address.");
+const CARRIER: Gauge = ("floating_address_info", "A node that holds the address.");
 const DEPLOYED: Gauge = ("deployment_timestamp_seconds", "When the last change of a service began.");
 const DEPLOYMENT_OK: Gauge = ("deployment_success", "0 if that change was rolled back or has stopped.");
 const COMMITTED: Gauge = ("commit_timestamp_seconds", "When the last commit was tried.");
@@ -117,11 +117,11 @@ impl Gauges {
                 self.set(gauge, &labels, if has_finished { 0.0 } else { tasks as f64 });
             }
         }
-        for (address, holders) in &status.floating {
+        for (address, carriers) in &status.floating {
             let address = &address.to_string();
-            self.set(HOLDERS, &[("address", address)], holders.len() as f64);
-            for node in holders {
-                self.set(HOLDER, &[("address", address), ("node", &node.0)], 1);
+            self.set(CARRIERS, &[("address", address)], carriers.len() as f64);
+            for node in carriers {
+                self.set(CARRIER, &[("address", address), ("node", &node.0)], 1);
             }
         }
     }

@@ -147,7 +147,7 @@ impl Catalog {
             self.states.keys().filter(|node| !self.volumes.contains_key(node) && !self.former.contains(node));
         let silent = silent.filter(|node| presence(node).is_some_and(|presence| presence != Presence::Gone));
         let all = self
-            .holders(volume)
+            .nodes_with(volume)
             .into_iter()
             .chain(silent)
             .filter(|node| presence(node) != Some(Presence::Awaited));
@@ -187,7 +187,7 @@ impl Catalog {
     }
 
     /// The nodes that answer and have a volume with this name.
-    pub(super) fn holders(&self, name: &str) -> Vec<&NodeName> {
+    pub(super) fn nodes_with(&self, name: &str) -> Vec<&NodeName> {
         self.volumes.keys().filter(|node| self.volume(node, name).is_some()).collect()
     }
 

@@ -106,7 +106,7 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
     steps.extend(hold.pin(&[]).into_iter().chain(siblings));
     let is_moved = running.iter().all(|own| *own != member);
     for one in &volumes {
-        for other in catalog.holders(one).into_iter().filter(|other| *other != node) {
+        for other in catalog.nodes_with(one).into_iter().filter(|other| *other != node) {
             hold.check_stop(other, *force)?;
             steps.push(step(other, BackupAction::SetAside { volume: one.clone() }));
         }
@@ -156,7 +156,7 @@ fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> R
         Some(_) if *is_empty && files != Some(0) && !is_labelled => {
             (format!("{volume} on {node} has files"), "leave out `--empty` to use them".to_owned())
         }
-        None if !is_empty && catalog.holders(volume).is_empty() && catalog.services(volume).is_empty() => {
+        None if !is_empty && catalog.nodes_with(volume).is_empty() && catalog.services(volume).is_empty() => {
             return Err(catalog.unknown(volume, format!("no node that answers has the volume {volume}")));
         }
         None if !is_empty => {

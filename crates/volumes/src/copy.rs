@@ -63,7 +63,11 @@ fn outside_the_limit(name: &str, node: &NodeName) -> Finding {
 }
 
 fn refusal(catalog: &Catalog, name: &str) -> Finding {
-    match catalog.holders(name).first().and_then(|node| catalog.volume(node, name)).map(|volume| volume.kind)
+    match catalog
+        .nodes_with(name)
+        .first()
+        .and_then(|node| catalog.volume(node, name))
+        .map(|volume| volume.kind)
     {
         Some(VolumeKind::Folder) => Finding::new(
             &[],

@@ -223,7 +223,7 @@ impl Estate<'_> {
         }
         let is_missing = |name: &String| {
             !is_folder(name)
-                && self.catalog.holders(name).is_empty()
+                && self.catalog.nodes_with(name).is_empty()
                 && self.catalog.newest_backup(name).is_none()
         };
         self.new_services().iter().flat_map(own_data).filter(is_missing).collect()
@@ -272,7 +272,7 @@ impl Estate<'_> {
             .or_else(|| catalog.recorded(volume))
             .or_else(|| Some(catalog.newest_backup(volume)?.0.clone()));
         real.is_some_and(|node| survives(&node))
-            || catalog.holders(volume).into_iter().any(|node| survives(node) && is_in_use(node))
+            || catalog.nodes_with(volume).into_iter().any(|node| survives(node) && is_in_use(node))
     }
 
     fn fate(&self, volumes: &[&str], users: &[&Spec], of: &NodeName) -> Fate {

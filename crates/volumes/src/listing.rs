@@ -117,7 +117,7 @@ fn absent(catalog: &Catalog, node: &NodeName, volume: &str, entry: &Entry) -> Op
         Whereabouts::InBackups if is_home && (catalog.is_followed(volume) || entry.failure.is_some()) => {
             RowState::Lost
         }
-        _ if is_gone && (!is_newest || !catalog.holders(volume).is_empty()) => return None,
+        _ if is_gone && (!is_newest || !catalog.nodes_with(volume).is_empty()) => return None,
         Whereabouts::OnItsNode(_)
             if catalog.volumes.contains_key(node) && !is_home && catalog.is_single(volume) =>
         {

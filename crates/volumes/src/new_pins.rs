@@ -333,7 +333,7 @@ impl<'a> Question<'a> {
         let newest = catalog.newest_backup(volume);
         let answers = |node: &&NodeName| catalog.volumes.contains_key(node);
         let dumps = catalog.dumps_of(volume, specs.iter());
-        let with_dump = dumps.iter().flat_map(|dump| catalog.holders(dump)).next();
+        let with_dump = dumps.iter().flat_map(|dump| catalog.nodes_with(dump)).next();
         let free = || new_place::choose(volume, specs, catalog, &[]).map_or("NODE", Member::name).to_owned();
         let on = real
             .filter(answers)

@@ -78,10 +78,12 @@ impl Catalog {
                 format!("{project} would start on {node} without the data of {volume}, which {place}");
             Finding::of(node, message, format!("{way}; then run `skep up`")).risking(DataRisk::StayBehind)
         };
-        let mut holders =
-            self.holders(volume).into_iter().filter(|other| *other != node && self.has_files(other, volume));
-        if let Some(holder) = holders.find(|holder| real.as_ref().is_none_or(|real| real == *holder)) {
-            return Some(refusal(format!("are on {holder}"), self.way_to_move(project, node, volume)));
+        let mut others = self
+            .nodes_with(volume)
+            .into_iter()
+            .filter(|other| *other != node && self.has_files(other, volume));
+        if let Some(other) = others.find(|other| real.as_ref().is_none_or(|real| real == *other)) {
+            return Some(refusal(format!("are on {other}"), self.way_to_move(project, node, volume)));
         }
         if let Some((of, _)) = self.newest_backup(volume)
             && (of != node || !exists || is_awaited)

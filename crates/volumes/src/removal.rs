@@ -77,14 +77,14 @@ pub fn plan(catalog: &Catalog, found: BTreeMap<NodeName, Vec<Found>>, wanted: &W
     let all = items(catalog, found);
     let mut removal = Removal::default();
     for name in wanted.names.iter().filter(|name| !all.iter().any(|item| item.belongs_to(name))) {
-        if catalog.holders(name).is_empty() {
+        if catalog.nodes_with(name).is_empty() {
             removal.refusals.push(catalog.unknown(name, format!("no node that answers has {name}")));
         }
     }
     for name in wanted
         .names
         .iter()
-        .filter(|name| !wanted.only_old && is_folder(name) && !catalog.holders(name).is_empty())
+        .filter(|name| !wanted.only_old && is_folder(name) && !catalog.nodes_with(name).is_empty())
     {
         removal.refusals.push(Finding::new(
             &[],

@@ -240,7 +240,7 @@ fn around(
             && if hold.labelled().contains(member) { !is_home } else { running.contains(member) }
     };
     let others: Vec<_> = catalog.swarm.members.iter().filter(is_other).collect();
-    let is_only = volumes.iter().all(|volume| catalog.holders(volume).iter().all(|node| *node == on));
+    let is_only = volumes.iter().all(|volume| catalog.nodes_with(volume).iter().all(|node| *node == on));
     if hold.services.is_empty() && others.is_empty() && !is_only && hold.labelled().is_empty() {
         return Ok(Default::default());
     }

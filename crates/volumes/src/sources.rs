@@ -168,7 +168,7 @@ impl<'a> Sources<'a> {
         {
             let is_named = names.contains(&volume.name);
             let is_meant = is_named || (names.is_empty() && is_unique(&volume.name, specs()));
-            if is_meant && catalog.holders(&volume.name).len() > 1 {
+            if is_meant && catalog.nodes_with(&volume.name).len() > 1 {
                 all.insert(volume.name.clone(), Depth::All);
             } else if is_named {
                 all.insert(volume.name.clone(), Depth::FirstFile);

@@ -71,7 +71,7 @@ impl Catalog {
                 Whereabouts::InBackups | Whereabouts::Unsure(_) | Whereabouts::Nowhere => {}
             }
         }
-        if labelled.is_empty() { self.holders(volume).into_iter().cloned().collect() } else { labelled }
+        if labelled.is_empty() { self.nodes_with(volume).into_iter().cloned().collect() } else { labelled }
     }
 
     /// The nodes that a command means if the user names none. Services wait at a label, also if the data are not there.

@@ -61,7 +61,7 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
     let is_whole = flow.fleet.unreachable.is_empty();
     if is_started
         && !((!is_whole || await_services(flow.connections()).await?)
-            && floating::await_holders(&mut flow).await)
+            && floating::await_carriers(&mut flow).await)
     {
         flow.halt = Some(Halt::Failed);
     }

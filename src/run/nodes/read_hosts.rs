@@ -334,10 +334,10 @@ impl<'a> Run<'a> {
         }
         let claim = if self.common.take_over { Claim::Silent } else { Claim::Free };
         match session.take_lock(owner, claim, &tell).await {
-            Err(SessionError::Held(holder))
-                if !holder.finishing
-                    && holder.silent().is_some()
-                    && ask::take_over(self.common, &self.reporter, &fleet::busy(name, &holder)).await =>
+            Err(SessionError::Held(other))
+                if !other.finishing
+                    && other.silent().is_some()
+                    && ask::take_over(self.common, &self.reporter, &fleet::busy(name, &other)).await =>
             {
                 session.take_lock(owner, Claim::Silent, &tell).await?;
                 // The other run may have changed the host since it was read, so it has to be read again.

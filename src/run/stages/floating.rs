@@ -1,4 +1,4 @@
-//! Tests a floating address before its first use, and waits for its holder afterwards.
+//! Tests a floating address before its first use, and waits for its carrier afterwards.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -66,9 +66,9 @@ pub(crate) async fn check(connections: Connections<'_>, stacks: &Stacks, plan: &
 /// With a name that the running servers do not know, all nodes would give up an address that works.
 async fn unknown_name(connections: Connections<'_>, floating: &Floating) -> Option<Finding> {
     let Floating { probe: Probe::Dns(name), address, .. } = floating else { return None };
-    let holders =
-        floating::holders(&connections.view()).remove(address).filter(|holders| !holders.is_empty())?;
-    let asked = Floating { on: [holders, floating.on.clone()].concat(), ..floating.clone() };
+    let carriers =
+        floating::carriers(&connections.view()).remove(address).filter(|carriers| !carriers.is_empty())?;
+    let asked = Floating { on: [carriers, floating.on.clone()].concat(), ..floating.clone() };
     let message = format!(
         "{}: no DNS server knows `{name}`, so no node would hold {address}",
         place(connections.run.inventory, floating)
@@ -122,11 +122,11 @@ async fn answers(floating: &Floating, candidates: &[(&HostSession, Ipv4Addr)]) -
 }
 
 pub(super) async fn apply(flow: &mut Workflow<'_>) -> Outcome {
-    Outcome::of(await_holders(flow).await)
+    Outcome::of(await_carriers(flow).await)
 }
 
-/// Waits until each address has one holder. Returns whether it has. If that is so already, no host is read again.
-pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
+/// Waits until each address has one carrier. Returns whether it has. If that is so already, no host is read again.
+pub(crate) async fn await_carriers(flow: &mut Workflow<'_>) -> bool {
     if flow.run.inventory.floating().is_empty() || !flow.run.common.limit.is_empty() {
         return true;
     }
@@ -150,9 +150,9 @@ pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
     .await;
     let findings = findings(flow);
     findings.iter().for_each(|finding| flow.run.print_error(finding));
-    for (address, holders) in floating::holders(&flow.view()) {
-        if let ([holder], false) = (holders.as_slice(), flow.accounts.is_empty()) {
-            flow.run.note(&format!("{address} is on {holder}"));
+    for (address, carriers) in floating::carriers(&flow.view()) {
+        if let ([carrier], false) = (carriers.as_slice(), flow.accounts.is_empty()) {
+            flow.run.note(&format!("{address} is on {carrier}"));
         }
     }
     findings.is_empty()

@@ -1,4 +1,4 @@
-//! A client asks a floating address ten times a second, while its holder fails or is drained.
+//! A client asks a floating address ten times a second, while its carrier fails or is drained.
 
 use std::fs;
 use std::thread::sleep;
@@ -14,7 +14,7 @@ fn inventory(bench: &Bench, floating: &str) {
     );
 }
 
-fn holders(bench: &Bench, nodes: &[&'static str], address: &str) -> Vec<&'static str> {
+fn carriers(bench: &Bench, nodes: &[&'static str], address: &str) -> Vec<&'static str> {
     let has = |node: &&str| !bench.on(node, &format!("ip -o address show to {address}")).is_empty();
     nodes.iter().copied().filter(has).collect()
 }
@@ -24,11 +24,11 @@ fn holders(bench: &Bench, nodes: &[&'static str], address: &str) -> Vec<&'static
 fn held(bench: &Bench, nodes: &[&'static str], address: &str, count: usize) -> Vec<&'static str> {
     let begun = Instant::now();
     loop {
-        let holders = holders(bench, nodes, address);
-        if holders.len() == count {
-            return holders;
+        let carriers = carriers(bench, nodes, address);
+        if carriers.len() == count {
+            return carriers;
         }
-        assert!(begun.elapsed() < Duration::from_secs(60), "{address} is on {holders:?}");
+        assert!(begun.elapsed() < Duration::from_secs(60), "{address} is on {carriers:?}");
         sleep(Duration::from_millis(300));
     }
 }
@@ -46,7 +46,7 @@ fn start_client(bench: &Bench, address: &str) {
     );
 }
 
-/// Lets something happen to the holder, waits until another node answers, and prints the longest gap. With
+/// Lets something happen to the carrier, waits until another node answers, and prints the longest gap. With
 /// `SKEP_TIMED=1`, that must be at most `most` seconds.
 fn moves(
     bench: &Bench,
@@ -55,13 +55,13 @@ fn moves(
     most: f64,
     act: impl FnOnce(&'static str),
 ) -> &'static str {
-    let holder = held(bench, &names(), address, 1)[0];
-    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", holder);
+    let carrier = held(bench, &names(), address, 1)[0];
+    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", carrier);
     gap(bench, what, most, || {
-        act(holder);
-        bench.settles_to(STRANGER, &format!("tail -n20 /run/answers | grep -vc {holder}; true"), "20");
+        act(carrier);
+        bench.settles_to(STRANGER, &format!("tail -n20 /run/answers | grep -vc {carrier}; true"), "20");
     });
-    holder
+    carrier
 }
 
 fn gap(bench: &Bench, what: &str, most: f64, act: impl FnOnce()) {
@@ -74,11 +74,11 @@ fn gap(bench: &Bench, what: &str, most: f64, act: impl FnOnce()) {
     assert!(gap <= most || std::env::var_os("SKEP_TIMED").is_none(), "{what}");
 }
 
-/// The drain hands the address over: its holder has let it go while its own task still answered.
+/// The drain hands the address over: its carrier has let it go while its own task still answered.
 fn drain(bench: &Bench, address: &str) {
-    let drained = moves(bench, address, "a drain", 1.0, |holder| {
-        bench.on(holder, "journalctl --rotate --vacuum-time=1us 2>/dev/null");
-        skep(bench, &format!("node drain {holder}")).exits(0);
+    let drained = moves(bench, address, "a drain", 1.0, |carrier| {
+        bench.on(carrier, "journalctl --rotate --vacuum-time=1us 2>/dev/null");
+        skep(bench, &format!("node drain {carrier}")).exits(0);
     });
     assert!(has_yielded(bench, drained));
     skep(bench, &format!("node activate {drained}")).exits(0);
@@ -101,18 +101,18 @@ pub(super) fn hand_overs() {
     inventory(bench, &floating);
     skep(bench, "up").exits(0);
     start_client(bench, address);
-    let holder = || {
-        let holder = held(bench, &names(), address, 1)[0];
-        bench.on(holder, "sleep 8; journalctl --rotate --vacuum-time=1us 2>/dev/null");
-        holder
+    let carrier = || {
+        let carrier = held(bench, &names(), address, 1)[0];
+        bench.on(carrier, "sleep 8; journalctl --rotate --vacuum-time=1us 2>/dev/null");
+        carrier
     };
     let rolls = |what: &str, command: &str| {
-        let holder = holder();
+        let carrier = carrier();
         gap(bench, what, 1.0, || {
             skep(bench, command).exits(0);
             sleep(Duration::from_secs(8));
         });
-        assert!(has_yielded(bench, holder), "{what}");
+        assert!(has_yielded(bench, carrier), "{what}");
     };
     inventory(bench, &format!("{floating}}}\nengine: {{options: {{log-level: warn}}"));
     rolls("a rolling restart", "up");
@@ -132,7 +132,7 @@ pub(super) fn hand_overs() {
     );
     skep(bench, "stack deploy web").exits(0);
     held(bench, &["n2"], address, 1);
-    assert_eq!(holder(), "n2");
+    assert_eq!(carrier(), "n2");
     gap(bench, "a drain of the only task", 0.3, || {
         skep(bench, "node drain n2").exits(0).prints(&warning);
         held(bench, &names(), address, 0);
@@ -160,10 +160,10 @@ pub(super) fn usual() {
     inventory(bench, &both("ten-letter.router.lan"));
     skep(bench, "up").exits(0).says(&format!("{web} is on n")).says(&format!("{dns} is on n"));
     skep(bench, "up").exits(0).prints("Nothing to do");
-    let holder = held(bench, &names(), web, 1)[0];
+    let carrier = held(bench, &names(), web, 1)[0];
     skep(bench, "status")
         .exits(0)
-        .prints(&format!("{web} is on {holder}"))
+        .prints(&format!("{web} is on {carrier}"))
         .prints(&format!("http://{web}:8080"));
     let audit =
         skep(bench, "audit --json").events().into_iter().map(|event| event.to_string()).collect::<String>();
@@ -176,7 +176,7 @@ pub(super) fn usual() {
 
     inventory(bench, &both("unknown.lan"));
     skep(bench, "up").exits(6).prints("no DNS server knows `unknown.lan`");
-    assert_eq!(holders(bench, &names(), dns).len(), 1);
+    assert_eq!(carriers(bench, &names(), dns).len(), 1);
     inventory(bench, &both("ten-letter.router.lan"));
     skep(bench, "node drain n2 n3").exits(0).prints(&format!("the address {dns} goes away"));
     held(bench, &names(), dns, 0);
@@ -209,24 +209,24 @@ pub(super) fn failures() {
         }
     };
     all_are_ready();
-    overlay_traffic_of_the_holder(bench, held(bench, &names(), address, 1)[0]);
+    overlay_traffic_of_the_carrier(bench, held(bench, &names(), address, 1)[0]);
     drain(bench, address);
     all_are_ready();
-    moves(bench, address, "a stopped task", 6.0, |holder| {
-        drop(bench.on(holder, "docker kill $(docker ps -q)"))
+    moves(bench, address, "a stopped task", 6.0, |carrier| {
+        drop(bench.on(carrier, "docker kill $(docker ps -q)"))
     });
     all_are_ready();
-    let stopped = moves(bench, address, "a stopped engine", 1.0, |holder| {
-        drop(bench.on(holder, "systemctl stop docker docker.socket"))
+    let stopped = moves(bench, address, "a stopped engine", 1.0, |carrier| {
+        drop(bench.on(carrier, "systemctl stop docker docker.socket"))
     });
     bench.on(stopped, "systemctl start docker");
     all_are_ready();
 
     // Nothing leaves a node whose link is gone, so its keepalived cannot say goodbye.
     let cut = "nft 'add table inet cut; add chain inet cut out { type filter hook postrouting priority 0; policy drop; }; add rule inet cut out oifname != \"'\"$link\"'\" accept'";
-    let off = moves(bench, address, "a power cut", 5.0, |holder| {
-        bench.on(holder, &format!("link={LINK}; {cut}"));
-        bench.lab().stop_node(holder).unwrap();
+    let off = moves(bench, address, "a power cut", 5.0, |carrier| {
+        bench.on(carrier, &format!("link={LINK}; {cut}"));
+        bench.lab().stop_node(carrier).unwrap();
     });
     bench.lab().start_node(off).unwrap();
     bench.awake(&[off]);
@@ -237,14 +237,14 @@ pub(super) fn failures() {
     held(bench, &names(), address, 2);
     skep(bench, "status").exits(1).prints(&format!("several nodes hold the address {address}: n2 and n3"));
     ["n2", "n3"].iter().for_each(|node| drop(bench.on(node, "nft delete table inet part")));
-    let holder = held(bench, &names(), address, 1)[0];
-    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", holder);
+    let carrier = held(bench, &names(), address, 1)[0];
+    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", carrier);
 
     // networkd removes addresses that it does not know. If it leaves the link alone, this has the same effect.
-    bench.on(holder, "systemctl restart systemd-networkd; sleep 2; ip address flush label skep-floating");
-    let holder = held(bench, &names(), address, 1)[0];
+    bench.on(carrier, "systemctl restart systemd-networkd; sleep 2; ip address flush label skep-floating");
+    let carrier = held(bench, &names(), address, 1)[0];
     bench.on(STRANGER, ": >/run/answers");
-    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", holder);
+    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", carrier);
     skep(bench, "up").exits(0).prints("Nothing to do");
 
     skep(bench, "node rm n2").exits(2).says("`n2` is still needed here");
@@ -254,15 +254,15 @@ pub(super) fn failures() {
         bench.awake(&[node]);
     }
     skep(bench, "start").exits(0).says(&format!("{address} is on n"));
-    assert_eq!(holders(bench, &names(), address).len(), 1);
+    assert_eq!(carriers(bench, &names(), address).len(), 1);
 }
 
-fn overlay_traffic_of_the_holder(bench: &Bench, holder: &str) {
+fn overlay_traffic_of_the_carrier(bench: &Bench, carrier: &str) {
     bench.on("n1", "docker network create -d overlay --attachable across");
     let run = "docker run --rm --network across -v /usr:/usr:ro";
     bench.on("n1", &format!("{run} -d --name far localhost/app python3 -m http.server 80"));
     let ask = "from urllib.request import *; print(urlopen('http://far', timeout=3).status)";
-    bench.settles_to(holder, &format!("{run} localhost/app python3 -c \"{ask}\" 2>&1; true"), "200");
+    bench.settles_to(carrier, &format!("{run} localhost/app python3 -c \"{ask}\" 2>&1; true"), "200");
     bench.on("n1", "docker kill far");
 }
 
@@ -277,7 +277,7 @@ pub(super) fn odd_hosts() {
     held(bench, &["n1"], address, 1);
 
     bench.on("n1", "chmod o+w /usr/bin/bash; systemctl restart skep-floating; sleep 10");
-    assert_eq!(holders(bench, &["n1"], address), [""; 0]);
+    assert_eq!(carriers(bench, &["n1"], address), [""; 0]);
     skep(bench, "status")
         .exits(1)
         .prints("keepalived refuses its settings")

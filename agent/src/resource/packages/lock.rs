@@ -25,13 +25,13 @@ const TICK: Duration = Duration::from_millis(500);
 
 /// Who holds a lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct LockHolder {
+pub(super) struct LockingProcess {
     pid: i32,
     name: String,
     lock: &'static str,
 }
 
-impl std::fmt::Display for LockHolder {
+impl std::fmt::Display for LockingProcess {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "held by {} (pid {})", self.name, self.pid)
     }
@@ -40,23 +40,23 @@ impl std::fmt::Display for LockHolder {
 /// Waits until no program holds a lock of dpkg or apt. Meanwhile reports which one does.
 pub(super) fn wait(host: &Host, patience: Duration, progress: &mut dyn FnMut(Progress)) -> Result<(), Fault> {
     let wait = Wait::new("the lock of apt", patience).every(TICK);
-    while let Some(holder) = holder(host)? {
+    while let Some(process) = locking_process(host)? {
         progress(Progress {
-            text: format!("waiting for apt: {holder}"),
+            text: format!("waiting for apt: {process}"),
             done: wait.elapsed().as_secs(),
             total: patience.as_secs(),
         });
         if !wait.goes_on_blocking() {
-            let (lock, pid) = (holder.lock, holder.pid);
+            let (lock, pid) = (process.lock, process.pid);
             let help = format!("see what it does with `ps -fp {pid}` on the host, then run `skep up` again");
-            let cause = format!("{lock} is still {holder} after {} s", patience.as_secs());
+            let cause = format!("{lock} is still {process} after {} s", patience.as_secs());
             return Err(Fault::new("apt", cause).help(help));
         }
     }
     Ok(())
 }
 
-fn holder(host: &Host) -> Result<Option<LockHolder>, Fault> {
+fn locking_process(host: &Host) -> Result<Option<LockingProcess>, Fault> {
     for lock in LOCKS {
         if host.metadata(lock)?.is_none() {
             continue;
@@ -66,7 +66,7 @@ fn holder(host: &Host) -> Result<Option<LockHolder>, Fault> {
             let name = host.read_text(format!("/proc/{pid}/comm"))?.map(|name| name.trim().to_owned());
             // 0 and -1 stand for a process that cannot be seen from here, such as one outside a container.
             let name = name.filter(|name| !name.is_empty()).unwrap_or_else(|| "another process".to_owned());
-            return Ok(Some(LockHolder { pid, name, lock }));
+            return Ok(Some(LockingProcess { pid, name, lock }));
         }
     }
     Ok(None)
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_holder_is_named_waited_for_and_left_alone() {
+    fn the_owner_is_named_waited_for_and_left_alone() {
         let (_root, host) = host();
         host.write_system_file("/var/lib/dpkg/lock-frontend", "").unwrap();
         let mut child = hold(&host.path("/var/lib/dpkg/lock-frontend"));
@@ -135,7 +135,7 @@ mod tests {
         assert!(fault.cause.contains(&format!("held by unattended-upgr (pid {pid})")), "{fault}");
         assert!(fault.cause.contains("/var/lib/dpkg/lock-frontend"), "{fault}");
         assert!(host.path("/var/lib/dpkg/lock-frontend").exists());
-        assert!(child.try_wait().unwrap().is_none(), "the holder lives");
+        assert!(child.try_wait().unwrap().is_none(), "it lives");
 
         let mut said = Vec::new();
         wait(&host, APT_LOCK_LIMIT, &mut |progress| {

@@ -1,6 +1,6 @@
-//! Whether each floating address has one holder.
+//! Whether each floating address has one carrier.
 
-use skep_plan::cluster::floating::{findings, holders};
+use skep_plan::cluster::floating::{carriers, findings};
 
 use crate::{Check, Family, Finding};
 
@@ -13,8 +13,8 @@ pub(crate) const FLOATING: Check = Check {
         It is also an error if several have it: they do not hear each other, and clients reach either of them. \
         So is a node whose keepalived is off or has old addresses.",
     examine: |case| {
-        let single = holders(case.view).into_iter().filter(|(_, holders)| holders.len() == 1);
-        let held = single.map(|(address, holders)| Finding::ok(format!("holds {address}")).about(holders));
+        let single = carriers(case.view).into_iter().filter(|(_, carriers)| carriers.len() == 1);
+        let held = single.map(|(address, carriers)| Finding::ok(format!("holds {address}")).about(carriers));
         held.chain(findings(case.view)).chain(skep_plan::plan::floating::outdated(case.view)).collect()
     },
 };

@@ -17,19 +17,19 @@ impl Executor<'_> {
         let own = || self.hand_overs.iter().filter(|it| it.step == *step);
         join_all(own().map(|it| self.hand_over(it))).await;
         let done = Box::pin(self.act(step)).await;
-        join_all(own().map(|it| self.tell_holder(&it.from, "end", it))).await;
+        join_all(own().map(|it| self.tell_carrier(&it.from, "end", it))).await;
         done
     }
 
     async fn hand_over(&self, it: &HandOver) {
         let others: FuturesUnordered<_> =
-            it.to.iter().map(|node| self.tell_holder(node, "ready", it)).collect();
+            it.to.iter().map(|node| self.tell_carrier(node, "ready", it)).collect();
         if others.any(ready).await {
-            self.tell_holder(&it.from, "yield", it).await;
+            self.tell_carrier(&it.from, "yield", it).await;
         }
     }
 
-    async fn tell_holder(&self, node: &NodeName, verb: &str, HandOver { address, .. }: &HandOver) -> bool {
+    async fn tell_carrier(&self, node: &NodeName, verb: &str, HandOver { address, .. }: &HandOver) -> bool {
         let Some(session) = self.sessions.get(node) else { return false };
         let answer = session.output_of_agent(&format!("hand-over {verb} {address}"), "").await;
         tracing::debug!(%node, %address, verb, ?answer, "hand-over");

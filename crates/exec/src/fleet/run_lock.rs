@@ -44,13 +44,13 @@ impl HostSession {
             let ask = Body::Lock { owner: owner.clone(), claim };
             match self.request(ask, |_| ()).await? {
                 Answer::Locked => return Ok(locked),
-                Answer::LockHeld(holder) if holder.finishing => {
+                Answer::LockHeld(other) if other.finishing => {
                     if locked == Locked::AtOnce {
-                        on_wait(waiting(&holder, claim));
+                        on_wait(waiting(&other, claim));
                     }
                     locked = Locked::AfterWaiting;
                     if !wait.goes_on().await {
-                        return Err(self.unexpected(Answer::LockHeld(holder)));
+                        return Err(self.unexpected(Answer::LockHeld(other)));
                     }
                 }
                 other => return Err(self.unexpected(other)),
@@ -60,36 +60,36 @@ impl HostSession {
 }
 
 /// Describes what skep is waiting for.
-fn waiting(holder: &LockOwner, claim: Claim) -> String {
+fn waiting(owner: &LockOwner, claim: Claim) -> String {
     let left = match claim {
         Claim::Again => "waiting for the agent there to finish its step".to_owned(),
-        Claim::Free | Claim::Silent => format!("waiting for the last step of `{}`", holder.reason),
+        Claim::Free | Claim::Silent => format!("waiting for the last step of `{}`", owner.reason),
     };
-    match step(holder) {
+    match step(owner) {
         Some(step) => format!("{left}: {step}"),
         None => left,
     }
 }
 
-fn step(holder: &LockOwner) -> Option<&str> {
-    holder.holder.as_ref()?.step.as_deref()
+fn step(owner: &LockOwner) -> Option<&str> {
+    owner.holder.as_ref()?.step.as_deref()
 }
 
 /// The fault if another run is active on a node, and what to do about it.
-pub fn busy(node: &NodeName, holder: &LockOwner) -> Fault {
-    let LockOwner { who, host, reason, since, .. } = holder;
+pub fn busy(node: &NodeName, owner: &LockOwner) -> Fault {
+    let LockOwner { who, host, reason, since, .. } = owner;
     let since = since.parse().map_or(since.clone(), |time: jiff::Timestamp| format!("{time:.0}"));
     let at_work = format!("`{reason}` of {who}@{host} has been at work there since {since}");
-    if holder.finishing {
-        let step = step(holder).unwrap_or("its current step");
-        let pid = holder.holder.as_ref().map_or(0, |holder| holder.pid);
+    if owner.finishing {
+        let step = step(owner).unwrap_or("its current step");
+        let pid = owner.holder.as_ref().map_or(0, |agent| agent.pid);
         let cause = format!("{at_work}; that run is gone, but its last step does not end: {step}");
         return Fault::new(node, cause).help(format!(
             "check there what the step waits for (`pstree -ap {pid}`) and end that; skep never interrupts \
              a step"
         ));
     }
-    match holder.silent() {
+    match owner.silent() {
         Some(silent) => Fault::new(node, format!("{at_work}, last heard of {} ago", rough_time(silent))).help(
             "if that run hangs or its computer sleeps, add `--take-over`: its current step is finished first",
         ),
@@ -113,7 +113,7 @@ mod tests {
 
     use super::*;
 
-    fn holder(silent: u64, finishing: bool) -> LockOwner {
+    fn owner(silent: u64, finishing: bool) -> LockOwner {
         LockOwner {
             who: "maya".to_owned(),
             host: "desk".to_owned(),
@@ -126,20 +126,20 @@ mod tests {
     }
 
     #[test]
-    fn refusals_tell_whether_the_holder_lives() {
+    fn refusals_tell_whether_the_owner_lives() {
         for (owner, cause, help) in [
             (
-                holder(119, false),
+                owner(119, false),
                 "n1: `skep up` of maya@desk has been at work there since 14:02",
                 "wait until that run has ended",
             ),
             (
-                holder(120, false),
+                owner(120, false),
                 "n1: `skep up` of maya@desk has been at work there since 14:02, last heard of 2 min ago",
                 "--take-over",
             ),
             (
-                holder(0, true),
+                owner(0, true),
                 "n1: `skep up` of maya@desk has been at work there since 14:02; that run is gone, but its last \
                  step does not end: install docker.io",
                 "pstree -ap 812",

@@ -64,11 +64,11 @@ fn hand_over(forecast: &Forecast, address: &Address, stop: &Stop) -> Option<Hand
     Some(HandOver { step: step.clone(), address: *address.socket.ip(), from: node.clone(), to })
 }
 
-/// In an update, the swarm chooses when a task stops. So the holders watch their service closely, if another one can take over.
+/// In an update, the swarm chooses when a task stops. So the carriers watch their service closely, if another one can take over.
 fn guard(forecast: &Forecast, address: &Address) -> Option<Address> {
     let is_updated_in_turn = |server: &Disruption| {
-        let holders = address.on.iter().filter(|node| server.runs_on.contains(node)).count();
-        server.cause == Cause::Specification && server.next.is_some() && holders > 1
+        let carriers = address.on.iter().filter(|node| server.runs_on.contains(node)).count();
+        server.cause == Cause::Specification && server.next.is_some() && carriers > 1
     };
     if !servers(forecast, address).any(is_updated_in_turn) {
         return None;
@@ -91,7 +91,7 @@ fn loses_last_node(GateInput { swarm, .. }: &GateInput<'_>, forecast: &Forecast,
     if publishers.is_empty() {
         // A task in the host's network may listen there.
         let runs_tasks =
-            |members: &[Member]| has_holder(address, &names(members.iter().filter(|it| it.takes_tasks())));
+            |members: &[Member]| has_carrier(address, &names(members.iter().filter(|it| it.takes_tasks())));
         return runs_tasks(&swarm.members) && !runs_tasks(&forecast.members);
     }
     let answers_among = |service: &Service, members| {
@@ -110,14 +110,14 @@ fn loses_last_node(GateInput { swarm, .. }: &GateInput<'_>, forecast: &Forecast,
 fn answers(address: &Address, spec: &Spec, tasks: &Nodes, members: &[Member]) -> bool {
     match port(spec, address) {
         None => false,
-        Some(port) if port.on_host => has_holder(address, tasks),
+        Some(port) if port.on_host => has_carrier(address, tasks),
         Some(_) => {
-            !tasks.is_empty() && has_holder(address, &names(members.iter().filter(|it| !it.is_down())))
+            !tasks.is_empty() && has_carrier(address, &names(members.iter().filter(|it| !it.is_down())))
         }
     }
 }
 
-fn has_holder(address: &Address, nodes: &Nodes) -> bool {
+fn has_carrier(address: &Address, nodes: &Nodes) -> bool {
     address.on.iter().any(|node| nodes.contains(node))
 }
 

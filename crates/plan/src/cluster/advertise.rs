@@ -74,9 +74,9 @@ pub fn current(node: &Node, facts: &Facts) -> Result<Address, Finding> {
 
 /// Returns a refusal for each address that several nodes would advertise. Clones and hosts behind one NAT do this.
 pub fn duplicates(addresses: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
-    let mut holders: BTreeMap<IpAddr, Vec<NodeName>> = BTreeMap::new();
+    let mut nodes_of: BTreeMap<IpAddr, Vec<NodeName>> = BTreeMap::new();
     for (name, address) in addresses {
-        holders.entry(address.addr()).or_default().push(name.clone());
+        nodes_of.entry(address.addr()).or_default().push(name.clone());
     }
     let finding = |(ip, nodes): (IpAddr, Vec<NodeName>)| {
         let help = format!(
@@ -84,7 +84,7 @@ pub fn duplicates(addresses: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
         );
         Finding::new(&nodes, format!("{} would all advertise {ip}", join(&nodes)), help)
     };
-    holders.into_iter().filter(|(_, names)| names.len() > 1).map(finding).collect()
+    nodes_of.into_iter().filter(|(_, names)| names.len() > 1).map(finding).collect()
 }
 
 /// Returns a warning if the nodes' addresses are in separate networks.

@@ -16,22 +16,22 @@ pub fn sockets(view: &ClusterView<'_>) -> BTreeSet<SocketAddrV4> {
     if wanted.is_empty() { offered.copied().collect() } else { wanted }
 }
 
-/// The holders of each address among the nodes that answer.
-pub fn holders(view: &ClusterView<'_>) -> BTreeMap<Ipv4Addr, Vec<NodeName>> {
-    sockets(view).iter().map(|socket| (*socket.ip(), holders_of(view, *socket.ip()))).collect()
+/// The carriers of each address among the nodes that answer.
+pub fn carriers(view: &ClusterView<'_>) -> BTreeMap<Ipv4Addr, Vec<NodeName>> {
+    sockets(view).iter().map(|socket| (*socket.ip(), carriers_of(view, *socket.ip()))).collect()
 }
 
-fn holders_of(view: &ClusterView<'_>, address: Ipv4Addr) -> Vec<NodeName> {
-    let holders =
+fn carriers_of(view: &ClusterView<'_>, address: Ipv4Addr) -> Vec<NodeName> {
+    let carriers =
         view.hosts.iter().filter(|(_, host)| host.facts.surroundings.floating.held.contains(&address));
-    holders.map(|(name, _)| name.clone()).collect()
+    carriers.map(|(name, _)| name.clone()).collect()
 }
 
 /// What to do if keepalived does not accept a configuration that skep has written.
 pub(crate) const REFUSED_HELP: &str = "the interface must exist, and only root may write to bash and the folders above it \
                                        (`namei -l $(which bash)`); then run `skep up`";
 
-/// The nodes whose keepalived does not start, and the addresses that have no holder, or several.
+/// The nodes whose keepalived does not start, and the addresses that have no carrier, or several.
 pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
     findings_with(view, &|_| false)
 }
@@ -64,13 +64,13 @@ fn finding(
     socket: SocketAddrV4,
     awaits_deployment: &dyn Fn(u16) -> bool,
 ) -> Option<Finding> {
-    let (address, holders) = (*socket.ip(), holders_of(view, *socket.ip()));
-    if holders.len() > 1 {
+    let (address, carriers) = (*socket.ip(), carriers_of(view, *socket.ip()));
+    if carriers.len() > 1 {
         let help = "they do not hear each other's VRRP: `skep up` renews an old firewall of skep; with ufw, run \
                     `ufw allow to 224.0.0.18` on each; Wi-Fi or a switch must pass multicast between them";
         return Some(Finding::new(
-            &holders,
-            format!("several nodes hold the address {address}: {}", list(&holders)),
+            &carriers,
+            format!("several nodes hold the address {address}: {}", list(&carriers)),
             help,
         ));
     }
@@ -79,7 +79,7 @@ fn finding(
         let is_off = view.membership().named(name).is_none_or(|record| record.state == "down");
         !view.hosts.contains_key(name) && !is_off && wanted.is_none_or(|floating| floating.on.contains(name))
     };
-    if !holders.is_empty()
+    if !carriers.is_empty()
         || view.hosts.is_empty()
         || view.inventory.nodes.iter().any(|node| may_hold_unseen(&node.name))
     {

@@ -8,7 +8,7 @@ use secrecy::{ExposeSecret, SecretString};
 use super::Authentication;
 use super::offer::{Credential, Offer, PasswordFrom};
 use super::prompts::{PromptKind, wanted};
-use super::signing::{KeyHolder, Rejection, Signing, unlock};
+use super::signing::{KeySource, Rejection, Signing, unlock};
 use crate::ask::Question;
 use crate::handler::{Watcher, printable};
 use crate::target::Target;
@@ -33,7 +33,7 @@ impl Authentication<'_> {
             Credential::Key(offer) => self.attempt_key(offer).await,
             Credential::Sealed(path, locked) => match unlock(locked, self.target, self.asker).await {
                 Ok(key) => {
-                    self.attempt_key(&Offer::of_file(path, key.public().clone(), KeyHolder::Key(key))).await
+                    self.attempt_key(&Offer::of_file(path, key.public().clone(), KeySource::Key(key))).await
                 }
                 Err(why) => Tried::Rejected(None, Some(why)),
             },
@@ -53,8 +53,8 @@ impl Authentication<'_> {
 
     async fn attempt_key(&mut self, offer: &Offer) -> Tried {
         let hash = rsa_hash(self.handle, &offer.public).await;
-        let (holder, agent) = (&offer.holder, self.agent.as_mut());
-        let mut signing = Signing { holder, agent, target: self.target, asker: self.asker, accepted: false };
+        let (source, agent) = (&offer.source, self.agent.as_mut());
+        let mut signing = Signing { source, agent, target: self.target, asker: self.asker, accepted: false };
         let user = &self.target.user;
         let result = match &offer.certificate {
             Some(certificate) => {

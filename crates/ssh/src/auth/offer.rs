@@ -16,7 +16,7 @@ use russh::keys::{Certificate, PublicKey};
 use skep_base::words::count;
 
 use super::refusal::{Attempt, Remedy};
-use super::signing::KeyHolder;
+use super::signing::KeySource;
 use crate::handler::printable;
 use crate::host_key::describe;
 use crate::identity::{CertificateFile, KeyFile, Locked, objection};
@@ -44,7 +44,7 @@ pub(super) struct Offer {
     pub(super) what: String,
     pub(super) public: PublicKey,
     pub(super) certificate: Option<Certificate>,
-    pub(super) holder: KeyHolder,
+    pub(super) source: KeySource,
     /// The file that it comes from.
     pub(super) file: Option<PathBuf>,
     /// A reason why the server may refuse it. Only shown if the server does.
@@ -140,14 +140,14 @@ impl Keys<'_> {
             None => Vec::new(),
         };
         let in_agent = mine.iter().find(|identity| matches!(identity, AgentIdentity::PublicKey { .. }));
-        let holder = match (&*file, in_agent) {
-            (KeyFile::Ready(key), _) => Some(KeyHolder::Key(Arc::clone(key))),
+        let source = match (&*file, in_agent) {
+            (KeyFile::Ready(key), _) => Some(KeySource::Key(Arc::clone(key))),
             (KeyFile::Unusable(why), _) => return self.note(&path, why),
-            (_, Some(identity)) => Some(KeyHolder::Agent(Box::new(identity.clone()))),
+            (_, Some(identity)) => Some(KeySource::Agent(Box::new(identity.clone()))),
             (KeyFile::Locked(locked), None) if public.is_none() => {
                 return self.sealed.push(Credential::Sealed(path, Arc::clone(locked)));
             }
-            (KeyFile::Locked(locked), None) => Some(KeyHolder::Locked(Arc::clone(locked))),
+            (KeyFile::Locked(locked), None) => Some(KeySource::Locked(Arc::clone(locked))),
             (KeyFile::NeedsAgent { .. }, None) => None,
         };
         let Some(public) = public else {
@@ -159,8 +159,8 @@ impl Keys<'_> {
         });
         let mut offers = Vec::new();
         for (certificate_path, read) in beside {
-            if let (Ok(certificate), Some(holder)) = (read, &holder) {
-                offers.push(self.certificate(&certificate_path, certificate, holder.clone()));
+            if let (Ok(certificate), Some(source)) = (read, &source) {
+                offers.push(self.certificate(&certificate_path, certificate, source.clone()));
             }
         }
         for identity in mine {
@@ -170,12 +170,12 @@ impl Keys<'_> {
                 offers.push(Offer { file: Some(path.clone()), ..self.held(identity) });
             }
         }
-        match holder {
-            Some(holder) => offers.push(Offer::of_file(&path, public, holder)),
+        match source {
+            Some(source) => offers.push(Offer::of_file(&path, public, source)),
             None if offers.is_empty() => self.note_needs_agent(&path, &file),
             None => {}
         }
-        let asks = |offer: &Offer| matches!(offer.holder, KeyHolder::Locked(_));
+        let asks = |offer: &Offer| matches!(offer.source, KeySource::Locked(_));
         let later = !named && offers.iter().any(asks);
         if later { &mut self.last } else { &mut self.first }.extend(offers);
     }
@@ -188,7 +188,7 @@ impl Keys<'_> {
                 let identity = held.iter().find(|identity| same_key(identity, &public));
                 let identity = identity
                     .ok_or("its private key is neither in a key file that skep read nor in the agent")?;
-                Ok(self.certificate(&path, certificate, KeyHolder::Agent(Box::new(identity.clone()))))
+                Ok(self.certificate(&path, certificate, KeySource::Agent(Box::new(identity.clone()))))
             });
             match offer {
                 Ok(offer) => self.first.push(offer),
@@ -197,27 +197,27 @@ impl Keys<'_> {
         }
     }
 
-    fn certificate(&self, path: &Path, certificate: Certificate, holder: KeyHolder) -> Offer {
-        let offer = self.certified(format!("certificate {}", path.display()), certificate, holder);
+    fn certificate(&self, path: &Path, certificate: Certificate, source: KeySource) -> Offer {
+        let offer = self.certified(format!("certificate {}", path.display()), certificate, source);
         Offer { file: Some(path.to_owned()), ..offer }
     }
 
-    fn certified(&self, name: String, certificate: Certificate, holder: KeyHolder) -> Offer {
+    fn certified(&self, name: String, certificate: Certificate, source: KeySource) -> Offer {
         let public = PublicKey::from(certificate.public_key().clone());
         let what = format!("{name} ({}, ID \"{}\")", describe(&public), printable(certificate.key_id()));
         let objection = objection(&certificate, self.user, self.now);
-        Offer { objection, certificate: Some(certificate), ..Offer::new(what, public, holder) }
+        Offer { objection, certificate: Some(certificate), ..Offer::new(what, public, source) }
     }
 
     /// Offers a key or certificate that the agent holds.
     fn held(&self, identity: AgentIdentity) -> Offer {
-        let holder = KeyHolder::Agent(Box::new(identity.clone()));
+        let source = KeySource::Agent(Box::new(identity.clone()));
         match identity {
             AgentIdentity::PublicKey { key, comment } => {
-                Offer::new(format!("agent key {} ({})", printable(&comment), describe(&key)), key, holder)
+                Offer::new(format!("agent key {} ({})", printable(&comment), describe(&key)), key, source)
             }
             AgentIdentity::Certificate { certificate, comment } => {
-                self.certified(format!("agent certificate {}", printable(&comment)), certificate, holder)
+                self.certified(format!("agent certificate {}", printable(&comment)), certificate, source)
             }
         }
     }
@@ -239,15 +239,15 @@ impl Keys<'_> {
 }
 
 impl Offer {
-    fn new(what: String, public: PublicKey, holder: KeyHolder) -> Self {
-        Self { what, public, holder, certificate: None, file: None, objection: None }
+    fn new(what: String, public: PublicKey, source: KeySource) -> Self {
+        Self { what, public, source, certificate: None, file: None, objection: None }
     }
 
     /// The plain key of a file.
-    pub(super) fn of_file(path: &Path, public: PublicKey, holder: KeyHolder) -> Self {
-        let through = if matches!(holder, KeyHolder::Agent(_)) { " through the agent" } else { "" };
+    pub(super) fn of_file(path: &Path, public: PublicKey, source: KeySource) -> Self {
+        let through = if matches!(source, KeySource::Agent(_)) { " through the agent" } else { "" };
         let what = format!("key {}{through} ({})", path.display(), describe(&public));
-        Self { file: Some(path.to_owned()), ..Self::new(what, public, holder) }
+        Self { file: Some(path.to_owned()), ..Self::new(what, public, source) }
     }
 }
 

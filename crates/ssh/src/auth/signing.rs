@@ -16,7 +16,7 @@ use crate::target::Target;
 
 /// Who holds the private key.
 #[derive(Debug, Clone)]
-pub(super) enum KeyHolder {
+pub(super) enum KeySource {
     Key(Arc<SigningKey>),
     /// An encrypted file. It is only unlocked if the server accepts its public key.
     Locked(Arc<Locked>),
@@ -26,7 +26,7 @@ pub(super) enum KeyHolder {
 
 /// One signature. russh asks for it after the server has accepted the public key.
 pub(super) struct Signing<'a> {
-    pub(super) holder: &'a KeyHolder,
+    pub(super) source: &'a KeySource,
     pub(super) agent: Option<&'a mut AgentClient<UnixStream>>,
     pub(super) target: &'a Target,
     pub(super) asker: SecretPrompt<'a>,
@@ -68,13 +68,13 @@ impl Signer for Signing<'_> {
         mut data: Vec<u8>,
     ) -> Result<Vec<u8>, Rejection> {
         self.accepted = true;
-        let key = match self.holder {
-            KeyHolder::Agent(identity) => {
+        let key = match self.source {
+            KeySource::Agent(identity) => {
                 let agent = self.agent.as_mut().ok_or_else(|| Rejection::new("the agent is gone"))?;
                 return agent.sign_request(identity, hash, data).await.map_err(|error| agent_said(&error));
             }
-            KeyHolder::Key(key) => Arc::clone(key),
-            KeyHolder::Locked(file) => unlock(file, self.target, self.asker).await?,
+            KeySource::Key(key) => Arc::clone(key),
+            KeySource::Locked(file) => unlock(file, self.target, self.asker).await?,
         };
         let signature = key.sign(hash, &data).map_err(Rejection::new)?;
         signature.encode(&mut data).map_err(|error| Rejection::new(error.to_string()))?;

@@ -157,7 +157,7 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
         ProblemKind::RolledBack => ("the update of {} was rolled back", ""),
         ProblemKind::FirewallOff => ("the firewall of {} is off", "the firewall of {} is on again"),
         ProblemKind::FloatingAddress => {
-            ("a floating address does not have one holder", "each floating address has its holder again")
+            ("a floating address is on no node, or on several", "each floating address is on one node again")
         }
         ProblemKind::TwoWriters => {
             ("the files of {} have two writers", "the files of {} have one writer again")

@@ -284,9 +284,9 @@ fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
 }
 
 fn floating(status: &Status) -> String {
-    let lines = status.floating.iter().map(|(address, holders)| match holders.as_slice() {
+    let lines = status.floating.iter().map(|(address, carriers)| match carriers.as_slice() {
         [] => format!("{address} is on none of the nodes that answer"),
-        holders => format!("{address} is on {}", clean(&skep_base::words::list(holders))),
+        carriers => format!("{address} is on {}", clean(&skep_base::words::list(carriers))),
     });
     lines.collect::<Vec<_>>().join("\n")
 }

@@ -22,7 +22,7 @@ pub fn doubled(view: &ClusterView<'_>, observed: &SwarmSnapshot) -> BTreeMap<Str
     let names = specs().flat_map(own_data);
     let caches = new_pins::caches(specs(), view.inventory);
     let names = BTreeSet::from_iter(names);
-    let holders = |volume: &str| {
+    let nodes_with = |volume: &str| {
         // A disk that takes no files cannot set its copy aside.
         let sound = view.hosts.iter().filter(|(_, host)| !failing::stops_writes(host));
         let usage = sound.filter_map(|(node, host)| Some((node, host.facts.usage.as_ref()?)));
@@ -34,7 +34,7 @@ pub fn doubled(view: &ClusterView<'_>, observed: &SwarmSnapshot) -> BTreeMap<Str
     };
     let all = names
         .into_iter()
-        .map(|volume| (volume.clone(), holders(&volume)))
+        .map(|volume| (volume.clone(), nodes_with(&volume)))
         .filter(|(_, nodes)| nodes.len() > 1);
     all.filter(|(volume, _)| copies::is_unique(volume, specs()) && caches.iter().all(|cache| cache != volume))
         .collect()

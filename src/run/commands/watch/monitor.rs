@@ -143,7 +143,7 @@ impl Monitor {
         status.services.sort_by(|one, other| one.service.cmp(&other.service));
         let shares = shares::states(&view);
         mark_hanging(&mut status, &shares);
-        status.floating = floating::holders(&view);
+        status.floating = floating::carriers(&view);
         status.obstacles = view.obstacles.clone();
         status.usage = view
             .hosts

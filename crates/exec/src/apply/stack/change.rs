@@ -177,7 +177,7 @@ impl StackExecutor<'_> {
         Ok(planned)
     }
 
-    /// The swarm chooses when a task stops, so the holders of addresses watch their services closely meanwhile.
+    /// The swarm chooses when a task stops, so the carriers of addresses watch their services closely meanwhile.
     async fn guarded<T>(&self, work: impl Future<Output = T>) -> T {
         let tell = async |verb: &str| {
             for address in &self.change.verdict().guarded {

@@ -137,9 +137,9 @@ impl Rollout<'_> {
 
     /// Lets the first of the services that wait for each other begin. Those that have its ports lose theirs until their turn.
     async fn break_circle(&mut self) -> Result<(), Error> {
-        let holders = self.unsent[0].takes_ports_of.clone();
+        let port_owners = self.unsent[0].takes_ports_of.clone();
         for running in self.unsent.iter_mut().filter_map(|work| work.running.as_mut()) {
-            if holders.iter().any(|holder| holder == running.name()) {
+            if port_owners.iter().any(|owner| owner == running.name()) {
                 let mut spec = running.spec().clone();
                 spec.remove_ports();
                 *running = self.manager.send(Some(running), spec, None).await?;

@@ -204,7 +204,7 @@ fn what_cannot_work_is_refused_with_its_place() {
 }
 
 #[test]
-fn an_address_needs_one_holder() {
+fn an_address_needs_one_carrier() {
     let said =
         |world: &World| Vec::from_iter(findings(&world.view()).into_iter().map(|finding| finding.message));
     let mut world = world();

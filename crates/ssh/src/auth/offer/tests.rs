@@ -59,10 +59,10 @@ fn order(holdings: Holdings, password: PasswordFrom) -> (String, String) {
             let name = name.trim_start_matches("key ").trim_start_matches("agent key ");
             let name =
                 name.replace("certificate ", "").replace("agent ", "").replace(" through the agent", "");
-            match &offer.holder {
-                KeyHolder::Key(_) => name,
-                KeyHolder::Locked(_) => format!("{name}(locked)"),
-                KeyHolder::Agent(_) => format!("{name}(agent)"),
+            match &offer.source {
+                KeySource::Key(_) => name,
+                KeySource::Locked(_) => format!("{name}(locked)"),
+                KeySource::Agent(_) => format!("{name}(agent)"),
             }
         }
     };
@@ -189,7 +189,7 @@ fn keys_are_told_by_kind_and_fingerprint_and_nothing_unprintable_is_shown() {
     assert_eq!(offer.what, format!("agent key a[2J (ssh-ed25519 {print})"));
     let KeyFile::Locked(file) = locked(None) else { panic!("it is encrypted") };
     let keys = Keys { user: "pi", now: Timestamp::UNIX_EPOCH, ..Keys::default() };
-    let offer = keys.certificate(Path::new("c"), certificate(1), KeyHolder::Locked(file));
+    let offer = keys.certificate(Path::new("c"), certificate(1), KeySource::Locked(file));
     assert_eq!(offer.what, format!("certificate c (ssh-ed25519 {print}, ID \"id1\")"));
     assert_eq!(offer.objection, None);
 }

@@ -95,7 +95,7 @@ fn card(overview: &Overview, node: &Node<'_>) -> Value {
     let tasks = overview.nodes.get(&node.key).map_or(&[][..], |details| &details.tasks);
     let facts = node.member.map(|member| {
         let engine = format!("engine {}", member.engine_version);
-        let held = overview.status.floating.iter().filter(|(_, holders)| holders.contains(&node.key));
+        let held = overview.status.floating.iter().filter(|(_, carriers)| carriers.contains(&node.key));
         let held = held.map(|(address, _)| format!("holds {address}"));
         [member.addr.clone()]
             .into_iter()
