@@ -57,6 +57,7 @@ mod without_engine;
 
 use std::process::ExitCode;
 
+pub(crate) use freeze::frozen_ids;
 pub use installed::Installed;
 pub(crate) use installed::folders_with_files;
 pub use job::{Job, Purpose, Source, Unrepairable};

@@ -96,6 +96,9 @@ fn commands() {
     write(bench, "home.yml", second);
     skep(bench, "stack diff home --exit-code").exits(0);
 
+    bench.on("n1", "docker pause home-web-1");
+    let status = bench.skep(&["status"]).exits(1).prints("paused until").stdout;
+    bench.on("n1", status.split('`').find(|code| code.starts_with("docker unpause")).unwrap());
     bench.on("n1", "docker stop home-web-1");
     skep(bench, "status").exits(1).prints("home_web").says("skep -i");
     write(bench, "key.txt", "other-sesame");

@@ -7,6 +7,7 @@ use skep_docker::{Container, ContainerFile};
 use super::engine::ENGINE_ANSWER_LIMIT;
 use super::project_state;
 use super::read::names_in;
+use crate::backup::frozen_ids;
 use crate::host::{Host, http, text};
 
 /// Each project has a folder here, which only root can open.
@@ -45,6 +46,9 @@ pub struct ProjectContainer {
     pub image: String,
     /// Whether the container whose network it uses has started again since, and so has another network.
     pub is_cut_off: bool,
+    /// Whether it is paused, and no backup has frozen it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_paused_by_hand: bool,
 }
 
 impl Projects {
@@ -69,8 +73,13 @@ impl Projects {
             Err(cause) if cause.contains("No such container") => Ok(Value::Null),
             answer => answer,
         };
-        for container in Container::all(&get("/containers/json?all=true")?) {
+        // A freeze may end or begin while the engine answers.
+        let mut frozen = frozen_ids(host);
+        let listed = get("/containers/json?all=true")?;
+        frozen += &frozen_ids(host);
+        for container in Container::all(&listed) {
             let Some(mut own) = ProjectContainer::of(&container) else { continue };
+            own.is_paused_by_hand = container.is_paused() && !frozen.contains(&own.id);
             if project_state::needs_details(&container) {
                 match (details(&own.id), container.network_owner().map(details).transpose()) {
                     (Ok(details), Ok(of_owner)) => project_state::complete(
@@ -106,6 +115,7 @@ impl ProjectContainer {
             status: container.status().to_owned(),
             image: container.image().to_owned(),
             is_cut_off: false,
+            is_paused_by_hand: false,
         })
     }
 }

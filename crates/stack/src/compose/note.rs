@@ -188,6 +188,7 @@ impl Note {
 impl NotedService {
     fn condition(&self, container: &ProjectContainer) -> Condition {
         match Activity::of(&container.status) {
+            _ if container.is_paused_by_hand => Condition::Failed,
             Activity::Runs | Activity::Starts if container.is_cut_off => Condition::Stopped,
             Activity::Runs => Condition::Running,
             Activity::Starts => Condition::Starting,
@@ -199,6 +200,9 @@ impl NotedService {
 }
 
 fn words(container: &ProjectContainer) -> String {
+    if container.is_paused_by_hand {
+        return format!("paused until `docker unpause {:.12}` there", container.id);
+    }
     if container.is_cut_off && Activity::of(&container.status) <= Activity::Starts {
         return "the container whose network it uses has restarted, and has cut it off".to_owned();
     }
