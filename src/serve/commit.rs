@@ -1,6 +1,7 @@
 //! Deploys the commit at the head of the branch.
 
 mod compare;
+mod held_events;
 mod hosts;
 mod read;
 mod stacks;

@@ -153,6 +153,13 @@ impl<'s> Slot<'s> {
         named.flat_map(|named| named.was.iter().chain([&named.name])).cloned().collect()
     }
 
+    /// Among the errors of several stacks, each has to name its own.
+    pub(crate) fn named(&self, failure: Failure) -> Failure {
+        let name = &self.entry().stack.name;
+        let is_named = failure.text().split([' ', ':', ',', ';', '`']).any(|word| word == name);
+        if is_named { failure } else { failure.reworded(|message| format!("{name}: {message}")) }
+    }
+
     pub(crate) fn mode(&self) -> DeployMode<'_> {
         DeployMode { turn: Some(&self.turn), ..DeployMode::alone(START_LIMIT) }
     }

@@ -53,7 +53,7 @@ impl<'a> Deployments<'a> {
     /// Returns whether all run. `later` plans what follows them, for the question.
     pub(super) async fn run(&self, later: &impl AsyncFn() -> Vec<Part>) -> bool {
         let one = async |slot: &Slot<'_>| {
-            let done = self.deploy(slot, later).await;
+            let done = self.deploy(slot, later).await.map_err(|failure| slot.named(failure));
             self.stacks[slot.place].first_plan.take();
             done.inspect_err(|failure| self.flow.run.print_failure(failure)).unwrap_or_default()
         };
@@ -66,9 +66,7 @@ impl<'a> Deployments<'a> {
             && !self.is_called_off()
         {
             let name = &stack.read.1.name;
-            return Err(Failure::failed(format!(
-                "{name} is not deployed, because {needed} failed or was declined"
-            )));
+            return Err(Failure::failed(format!("{name} is not deployed, because {needed} failed")));
         }
         loop {
             slot.take_turn().await;

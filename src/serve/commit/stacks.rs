@@ -18,6 +18,7 @@ use skep_stack::plan::{Options, of_stack};
 use skep_stack::{pins, replaces};
 use skep_volumes::new_pins;
 
+use super::held_events::HeldEvents;
 use super::read::{CommitFiles, binds};
 use super::{Findings, compare, return_of};
 use crate::run::failure::Failure;
@@ -49,7 +50,7 @@ impl Deployment<'_> {
         let schedule = Schedule::new(inventory, &swarm, stacks.iter().map(|read| &read.1), has_work);
         let findings = &RefCell::new(findings);
         let one = async |slot: &Slot<'_>| {
-            let deployed = Box::pin(self.stack(slot, findings)).await;
+            let deployed = Box::pin(self.stack(slot, findings)).await.map_err(|failure| slot.named(failure));
             deployed.inspect_err(|failure| findings.borrow_mut().fail(self.reconciler, failure)).is_ok()
         };
         schedule.run(one).await;
@@ -212,6 +213,7 @@ impl Deployment<'_> {
         let read @ (_, stack) = &self.files.stacks[slot.place];
         let mut run =
             Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
+        let held = HeldEvents::of(&mut run);
         let causes = note_failures(&mut run);
         let mut flow = compare::workflow(self.reconciler, run, &stack.name).await;
         let is_next = slot.is_next();
@@ -225,7 +227,9 @@ impl Deployment<'_> {
         }
         let mut prepared = prepared?;
         prepared.runs_beside(slot.beside());
-        let went_well = match carry_out(&flow, &self.reconciler.manager, &prepared, slot.mode()).await {
+        let done = carry_out(&flow, &self.reconciler.manager, &prepared, slot.mode()).await;
+        held.release();
+        let went_well = match done {
             // It has gone back to its last files, and another try would only stop it again.
             Err(failure) if self.is_project(stack) && !locked(&causes).is_empty() => {
                 flow.run.print_failure(&failure);

@@ -74,8 +74,8 @@ pub(super) fn own_work() {
 pub(super) fn together() {
     let house = &install("served-together");
     let write = |name: &str, image: &str, rest: &str| {
-        let app = service("app", image, &format!("{rest}{ON_HOST}"));
-        house.write(&format!("{name}.yml"), format!("services:\n{app}{HOST_NETWORK}"));
+        // Stacks in the host's network keep their order.
+        house.write(&format!("{name}.yml"), format!("services:\n{}", service("app", image, rest)));
     };
     write("slow", IMAGE, "healthcheck: {test: [CMD, cat, /go], interval: 1s, start_period: 10m}, ");
     write("broken", "localhost:1/sh:broken", "");

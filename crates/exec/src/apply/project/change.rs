@@ -298,7 +298,7 @@ impl<'a> ProjectExecutor<'a> {
         let started =
             &Vec::from_iter(old.iter().filter(|key| !last.memory().stopped.contains(*key)).cloned());
         let launch = Launch { document: last, file: CURRENT, started, awaited: started, fresh: started };
-        let outcome = self.watch(&launch, change).await?;
+        let outcome = self.watch_with_remark(&launch, change, ", in its previous version").await?;
         compose.finish(last, rollout.previous.as_ref()).await?;
         outcome.fault.map_or(Ok(outcome.failed), Err)
     }

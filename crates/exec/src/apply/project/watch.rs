@@ -49,6 +49,16 @@ impl ProjectExecutor<'_> {
         launch: &Launch<'_>,
         work: impl Future<Output = Result<(), Fault>>,
     ) -> Result<Outcome, Fault> {
+        self.watch_with_remark(launch, work, "").await
+    }
+
+    /// The same, with a text after the state of each service that runs.
+    pub(super) async fn watch_with_remark(
+        &self,
+        launch: &Launch<'_>,
+        work: impl Future<Output = Result<(), Fault>>,
+        remark: &str,
+    ) -> Result<Outcome, Fault> {
         let Launch { document, awaited, .. } = *launch;
         let sink = self.waiting.sink;
         let begun = Instant::now();
@@ -72,7 +82,11 @@ impl ProjectExecutor<'_> {
                     log: Vec::new(),
                 });
             } else {
-                sink(Event::ServiceDone { service, how: health.summary(), ms: millis(begun.elapsed()) });
+                sink(Event::ServiceDone {
+                    service,
+                    how: health.summary() + remark,
+                    ms: millis(begun.elapsed()),
+                });
             }
         }
         Ok(outcome)
