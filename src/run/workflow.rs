@@ -133,9 +133,9 @@ impl<'a> Workflow<'a> {
         self.run.unread.silent_engines(&self.fleet.hosts, plan);
         let mut shown = plan.clone();
         if self.run.replaces_lost_nodes() {
-            // The first plan has said what becomes of their work.
+            // The first plan has said what becomes of their work, and of their seats among the managers.
             shown.warnings.retain(|warning| {
-                warning.cause != Cause::Downtime
+                !matches!(warning.cause, Cause::Downtime | Cause::NoSpareManager)
                     && !warning.nodes.iter().any(|node| self.run.lost.contains(node))
             });
             shown.interruptions.clear();

@@ -114,7 +114,8 @@ impl Home<'_> {
         self.laptop.run("skep volume backup");
         bench.lab().stop_node(HOST).unwrap();
         bench.settles(SPARE, |members| members[0].contains("Down"));
-        assert_eq!(self.laptop.run("! skep status --wait 0").matches("`compose_on`").count(), 1);
+        let status = self.laptop.run("! skep status --wait 0");
+        assert_eq!(status.matches("`skep node lost n2` starts them").count(), 1);
 
         let refused = self
             .laptop

@@ -16,6 +16,8 @@ pub enum Cause {
     Reminder,
     /// An engine gets no answer from a registry.
     Registry,
+    /// So many managers are off that no other one may fail.
+    NoSpareManager,
     /// Only people need to know it.
     #[default]
     Other,

@@ -10,7 +10,7 @@ use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift, quorum};
 use crate::cluster::remedy::{of_foreign, remedy};
 use crate::cluster::twins::{Duplicates, Identity, rival};
-use crate::cluster::{Choices, ClusterView, Finding, join};
+use crate::cluster::{Cause, Choices, ClusterView, Finding, join};
 
 /// Refuses hosts in other swarms, and a swarm to take over that was not found.
 pub(super) fn strangers(membership: &Membership, adopt: Option<&str>) -> Vec<Finding> {
@@ -284,7 +284,8 @@ pub(super) fn none_to_lose(managers: Managers) -> Option<Finding> {
     let message =
         format!("{reachable} of {total} managers answer: if one more is lost, the swarm cannot be changed");
     let help = "bring back the managers that are off, or give their role to other nodes";
-    (total > 2 && managers.decide() && managers.spare() == 0).then(|| Finding::new(&[], message, help))
+    let is_at_risk = total > 2 && managers.decide() && managers.spare() == 0;
+    is_at_risk.then(|| Finding::new(&[], message, help).caused_by(Cause::NoSpareManager))
 }
 
 /// Warns if the swarm can lose fewer managers after a plan.
