@@ -6,6 +6,7 @@ mod starts;
 mod whole_host;
 
 use std::fs;
+use std::time::Duration;
 
 use skep::lab::Spec;
 
@@ -97,8 +98,17 @@ fn commands() {
     skep(bench, "stack diff home --exit-code").exits(0);
 
     bench.on("n1", "docker pause home-web-1");
-    let status = bench.skep(&["status"]).exits(1).prints("paused until").stdout;
-    bench.on("n1", status.split('`').find(|code| code.starts_with("docker unpause")).unwrap());
+    skep(bench, "stack ls").exits(0).prints("3/4");
+    let status = bench.skep(&["status"]).exits(1).prints("its container is paused").stdout;
+    let cure = status.split('`').find_map(|code| code.split_once("ssh n1 ")).unwrap().1;
+    bench.on("n1", cure);
+    skep(bench, "status").exits(0).never("has ended");
+    for restarts in 1..=3 {
+        bench.on("n1", "kill -KILL $(docker inspect -f '{{.State.Pid}}' home-db-1)");
+        let state = "docker inspect -f '{{.RestartCount}} {{.State.Status}}' home-db-1";
+        bench.settles_within(Duration::from_secs(60), "n1", state, &format!("{restarts} running"));
+    }
+    skep(bench, "status").prints("home_db: its container on n1 has ended 3 times");
     bench.on("n1", "docker stop home-web-1");
     skep(bench, "status").exits(1).prints("home_web").says("skep -i");
     write(bench, "key.txt", "other-sesame");

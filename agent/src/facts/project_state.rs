@@ -17,6 +17,7 @@ pub fn complete(
     of_owner: Option<ContainerFile<'_>>,
 ) {
     state.is_cut_off = of_owner.is_some_and(|owner| details.has_started_before(owner));
+    state.recent_restarts = Activity::is_recent(&state.status).then(|| details.restarts());
     // The engine calls a container unhealthy from each freeze until its next probe.
     if let Some(running) = state.status.strip_suffix(" (unhealthy)") {
         match details.has_passed_its_last_probe() {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_docker::{Container, ContainerFile};
+use skep_docker::{Activity, Container, ContainerFile};
 
 use super::engine::ENGINE_ANSWER_LIMIT;
 use super::project_state;
@@ -46,9 +46,12 @@ pub struct ProjectContainer {
     pub image: String,
     /// Whether the container whose network it uses has started again since, and so has another network.
     pub is_cut_off: bool,
-    /// Whether it is paused, and no backup has frozen it.
+    /// Whether it is paused. In the facts of a host, the freeze of a backup does not count.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_paused_by_hand: bool,
+    pub is_paused: bool,
+    /// How often the engine has started it again, if it has last done so in the past two minutes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recent_restarts: Option<u64>,
 }
 
 impl Projects {
@@ -79,8 +82,8 @@ impl Projects {
         frozen += &frozen_ids(host);
         for container in Container::all(&listed) {
             let Some(mut own) = ProjectContainer::of(&container) else { continue };
-            own.is_paused_by_hand = container.is_paused() && !frozen.contains(&own.id);
-            if project_state::needs_details(&container) {
+            own.is_paused = container.is_paused() && !frozen.contains(&own.id);
+            if project_state::needs_details(&container) || Activity::is_recent(&own.status) {
                 match (details(&own.id), container.network_owner().map(details).transpose()) {
                     (Ok(details), Ok(of_owner)) => project_state::complete(
                         &mut own,
@@ -115,7 +118,8 @@ impl ProjectContainer {
             status: container.status().to_owned(),
             image: container.image().to_owned(),
             is_cut_off: false,
-            is_paused_by_hand: false,
+            is_paused: false,
+            recent_restarts: None,
         })
     }
 }

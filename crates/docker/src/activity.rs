@@ -35,6 +35,15 @@ impl Activity {
             _ => Self::Stopped,
         }
     }
+
+    /// Whether such a text says that the container has run for less than two minutes.
+    pub fn is_recent(status: &str) -> bool {
+        let words = Vec::from_iter(status.split(' '));
+        matches!(
+            words[..],
+            ["Up", _, "second" | "seconds", ..] | ["Up", "Less", ..] | ["Up", "About", "a", ..]
+        )
+    }
 }
 
 #[cfg(test)]
@@ -57,6 +66,17 @@ mod tests {
             ("", Stopped),
         ] {
             assert_eq!(Activity::of(status), activity, "{status}");
+        }
+    }
+
+    #[test]
+    fn a_start_is_recent_for_two_minutes() {
+        for status in ["Up Less than a second", "Up 1 second", "Up 59 seconds (healthy)", "Up About a minute"]
+        {
+            assert!(Activity::is_recent(status), "{status}");
+        }
+        for status in ["Up 2 minutes", "Up About an hour", "Exited (1) 3 seconds ago"] {
+            assert!(!Activity::is_recent(status), "{status}");
         }
     }
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use skep_agent::facts::projects::ProjectContainer;
 use skep_docker::{Activity, Member};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{Finding, Host, NextCommand};
+use skep_plan::cluster::{Finding, Host, NextCommand, Severity};
 
 use super::{Document, LABEL};
 use crate::health::{Condition, ServiceHealth};
@@ -14,6 +14,9 @@ use crate::on_purpose;
 use crate::project::health::Entrances;
 
 const VERSION: u32 = 1;
+
+/// A program may end once or twice while it waits for its database.
+const MANY_RESTARTS: u64 = 3;
 
 /// In the label of a member, this follows the key of a stopped service.
 const STOPPED: &str = ":stopped";
@@ -51,6 +54,10 @@ pub struct ProjectHealth {
     pub node: NodeName,
     /// Its numbers and words. It is [`Condition::Stopped`] if a start may help.
     pub health: ServiceHealth,
+    /// The IDs of its paused containers.
+    pub paused: Vec<String>,
+    /// The most restarts of one of its containers that has started in the past two minutes.
+    pub recent_restarts: u64,
 }
 
 impl Note {
@@ -169,7 +176,14 @@ impl Note {
             {
                 health = on_purpose::resting(&health, on_purpose::STOPPED);
             }
-            ProjectHealth { key: key.clone(), node: node.clone(), health }
+            let paused = own.iter().filter(|one| one.is_paused).map(|one| format!("{:.12}", one.id));
+            ProjectHealth {
+                key: key.clone(),
+                node: node.clone(),
+                health,
+                paused: paused.collect(),
+                recent_restarts: own.iter().filter_map(|one| one.recent_restarts).max().unwrap_or_default(),
+            }
         };
         self.services.iter().map(one).collect()
     }
@@ -188,7 +202,7 @@ impl Note {
 impl NotedService {
     fn condition(&self, container: &ProjectContainer) -> Condition {
         match Activity::of(&container.status) {
-            _ if container.is_paused_by_hand => Condition::Failed,
+            _ if container.is_paused => Condition::Failed,
             Activity::Runs | Activity::Starts if container.is_cut_off => Condition::Stopped,
             Activity::Runs => Condition::Running,
             Activity::Starts => Condition::Starting,
@@ -200,8 +214,8 @@ impl NotedService {
 }
 
 fn words(container: &ProjectContainer) -> String {
-    if container.is_paused_by_hand {
-        return format!("paused until `docker unpause {:.12}` there", container.id);
+    if container.is_paused {
+        return "its container is paused".to_owned();
     }
     if container.is_cut_off && Activity::of(&container.status) <= Activity::Starts {
         return "the container whose network it uses has restarted, and has cut it off".to_owned();
@@ -212,16 +226,29 @@ fn words(container: &ProjectContainer) -> String {
 impl ProjectHealth {
     /// The error if it is not well.
     pub fn finding(&self) -> Finding {
-        let service = &self.health.service;
-        let finding = Finding::of_service(
-            service,
-            self.health.summary(),
-            format!("`skep stack logs {service}` may show why"),
-        );
+        let finding = Finding::of_service(&self.health.service, self.health.summary(), self.help());
         if self.health.condition == Condition::Stopped {
             finding.then_run(NextCommand::up("starts it"))
         } else {
             finding
+        }
+    }
+
+    /// The warning for a container that runs for a while between its crashes, and so looks well most of the time.
+    pub fn crashes(&self) -> Option<Finding> {
+        let Self { node, recent_restarts, .. } = self;
+        let message = format!(
+            "its container on {node} has ended {recent_restarts} times, most recently in the past two minutes"
+        );
+        let finding = Finding::of_service(&self.health.service, message, self.help());
+        (*recent_restarts >= MANY_RESTARTS).then(|| finding.counted_as(Severity::Warning))
+    }
+
+    fn help(&self) -> String {
+        if self.paused.is_empty() {
+            format!("`skep stack logs {}` may show why", self.health.service)
+        } else {
+            format!("run `skep ssh {} docker unpause {}`", self.node, self.paused.join(" "))
         }
     }
 }

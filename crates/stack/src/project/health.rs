@@ -55,7 +55,7 @@ pub fn addresses(
     swarm: &SwarmSnapshot,
     services: &[ProjectHealth],
 ) -> BTreeMap<String, Vec<String>> {
-    let of_service = |ProjectHealth { key, node, health }: &ProjectHealth| {
+    let of_service = |ProjectHealth { key, node, health, .. }: &ProjectHealth| {
         let notes = Note::on_host(view.hosts.get(node)?);
         let note = notes.iter().find(|note| Some(&note.name) == health.stack.as_ref())?;
         let Entrances { ports, routes } = &note.services.get(key)?.entrances;

@@ -53,6 +53,10 @@ pub(super) fn problems(
         let kind = if one.health.running == 0 { ProblemKind::NoTask } else { ProblemKind::FewTasks };
         problems.push(Problem::new(kind, Subject::Service(one.health.service.clone()), one.finding()));
     }
+    for one in services.iter().filter(|one| !one.health.needs_help()) {
+        let subject = Subject::Service(one.health.service.clone());
+        problems.extend(one.crashes().map(|finding| Problem::new(ProblemKind::Crashes, subject, finding)));
+    }
     for (node, names) in grouped(unread.iter().map(|one| (&one.node, &one.health.service))) {
         let message = format!("these services wait for {node}, which is down: {}", list(&names));
         let help = format!(

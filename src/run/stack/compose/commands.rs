@@ -119,7 +119,7 @@ pub(crate) async fn services(connections: Connections<'_>, swarm: &SwarmSnapshot
         let mut all = Vec::new();
         for labelled in &notes[session.node()] {
             let compose = Compose::new(session, &labelled.name);
-            all.extend(compose.judge(compose.note().await?.as_ref().unwrap_or(labelled)).await?);
+            all.extend(compose.list(compose.note().await?.as_ref().unwrap_or(labelled)).await?);
         }
         Ok(all)
     };

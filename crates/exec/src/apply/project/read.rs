@@ -128,6 +128,16 @@ impl Compose<'_> {
             .judge(self.session.node(), &self.states(&containers).await.map_err(|error| self.fault(error))?))
     }
 
+    /// The same for a list. A paused container does not count as running there, even during a backup.
+    pub async fn list(&self, note: &Note) -> Result<Vec<ProjectHealth>, Fault> {
+        let containers = self.api.all_containers().await.map_err(|error| self.fault(error))?;
+        let mut states = self.states(&containers).await.map_err(|error| self.fault(error))?;
+        for state in &mut states {
+            state.is_paused = containers.iter().any(|one| one.id() == state.id && one.is_paused());
+        }
+        Ok(note.judge(self.session.node(), &states))
+    }
+
     pub(super) async fn volumes(&self) -> Result<BTreeSet<String>, Error> {
         volumes(&self.api).await
     }
