@@ -68,7 +68,8 @@ pub(super) async fn run(
             .choose(&route, moment, which.of.is_some())
             .await
             .map_err(failure)?;
-        let files = restore::files(flow.connections(), &backup, path).await.map_err(failure)?;
+        let files =
+            restore::files(flow.connections(), &route.volume, &backup, path).await.map_err(failure)?;
         common.printer().note(&format!(
             "{} as it was on {} at {} ({} old)",
             route.volume,

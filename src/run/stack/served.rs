@@ -219,7 +219,7 @@ pub(crate) fn refuse_commands(stack: &Stack) -> Result<(), Failure> {
 
 /// The warning for a plan that changes a stack of `skep serve`.
 pub(super) fn about_change(stack: &str) -> Finding {
-    let statement = "`skep serve` reports what differs from its last commit";
+    let statement = "`skep serve` reports a difference until it gets a commit with these files";
     Finding::of_subject(stack, statement, "commit and push your changes, unless you have done that")
         .counted_as(Severity::Warning)
         .caused_by(Cause::Reminder)

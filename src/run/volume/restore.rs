@@ -56,7 +56,7 @@ pub(crate) async fn restore(
     let (chosen, warnings) =
         choose(&mut backups, &catalog, restore::routes(&catalog, wanted), wanted, selection).await;
     if let (Some(path), Some(Ok(backup))) = (&selection.path, chosen.first()) {
-        let plan = match files(flow.connections(), &backup.1, path).await {
+        let plan = match files(flow.connections(), &backup.0.volume, &backup.1, path).await {
             Ok(_) => restore::part(&catalog, backup, path),
             Err(refusal) => Plan::refused(vec![refusal]),
         };
@@ -155,6 +155,7 @@ pub(super) async fn carry_out(flow: &mut Workflow<'_>, wanted: &Restore, plan: P
 /// What a backup has at a path of its volume: the file, or the folder and what is in it. Each has that whole path.
 pub(crate) async fn files(
     connections: Connections<'_>,
+    volume: &str,
     backup: &Listed,
     path: &str,
 ) -> Result<Vec<serde_json::Value>, Finding> {
@@ -169,7 +170,10 @@ pub(crate) async fn files(
     listed.retain(|file| {
         file["path"].as_str().is_some_and(|own| std::path::Path::new(own).starts_with(&whole))
     });
-    let help = "a path begins at the top of the volume; `skep volume ls VOLUME /` lists what is there";
+    let help = format!(
+        "if it was gone by then, name an older backup with `--from`; `skep volume ls {volume}` lists them, \
+         and `skep volume ls {volume} /` the top of the volume, where each path begins"
+    );
     if listed.is_empty() {
         Err(Finding::new(&[], format!("the backup of {time} has no {path}"), help))
     } else {

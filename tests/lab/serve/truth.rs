@@ -257,7 +257,7 @@ fn a_revert_is_deployed(house: &House) {
         .skep("stack diff web")
         .prints("-one")
         .never("-two")
-        .prints("web: `skep serve` reports what differs");
+        .prints("web: `skep serve` reports a difference");
     git(house, "checkout greeting");
 }
 

@@ -88,7 +88,10 @@ fn single_files(bench: &Bench) {
         ("album\n".to_owned(), 20)
     );
     skep(bench, &format!("volume get web_photos page -o {}", file.display())).exits(2).says("exists already");
-    skep(bench, "volume get web_photos pages").exits(1).says("has no /pages");
+    skep(bench, "volume get web_photos pages")
+        .exits(1)
+        .says("has no /pages")
+        .says("an older backup with `--from`; `skep volume ls web_photos`");
     let task = bench.on(
         "n1",
         &format!("rm {DATA}/page; echo newer >{DATA}/page; echo stays >{DATA}/other; docker ps -q"),
