@@ -29,30 +29,31 @@ impl Executor<'_> {
         senders: &BTreeSet<NodeName>,
         members: &BTreeSet<NodeName>,
         known: &BTreeSet<Path>,
-        mut limit: Duration,
+        limit: Duration,
     ) -> BTreeSet<Path> {
         let mut wait = Wait::new("packets to pass through the overlay networks", limit);
         while members.len() > 1 && !self.stop.is_asked() {
             let tried = try_paths(self.sessions, senders, members).await;
             let blocked = &tried.blocked - known;
-            let is_fine = blocked.is_empty() && (tried.has_ingress || wait.elapsed() > ATTACHING);
-            if is_fine {
-                break;
-            }
-            if !wait.goes_on().await {
-                // The other paths of both ends show which of them is cut off.
-                let ends = blocked.iter().flat_map(Path::ends).cloned().collect();
-                let all = &try_paths(self.sessions, &ends, members).await.blocked - known;
-                if all.is_disjoint(&blocked) {
+            if blocked.is_empty() {
+                if tried.has_ingress || wait.elapsed() > ATTACHING || !wait.goes_on().await {
                     break;
                 }
-                // If older members miss each other too, their only manager may have restarted just before this run.
-                let is_among_others = |path: &Path| path.ends().iter().all(|end| !senders.contains(end));
-                if limit == AFTER_A_RESTART || !all.iter().any(is_among_others) {
-                    return all;
-                }
-                limit = AFTER_A_RESTART;
-                wait.set_limit(limit);
+                continue;
+            }
+            // The other paths of both ends show which of them is cut off.
+            let ends = blocked.iter().flat_map(Path::ends).cloned().collect();
+            let all = &try_paths(self.sessions, &ends, members).await.blocked - known;
+            if all.is_disjoint(&blocked) {
+                break;
+            }
+            // If older members miss each other too, their only manager may have restarted just before this run.
+            // That shows only for a while: they find their manager first, and the new members in a later round of gossip.
+            if all.iter().any(|path| path.ends().iter().all(|end| !senders.contains(end))) {
+                wait.set_limit(AFTER_A_RESTART);
+            }
+            if !wait.goes_on().await {
+                return all;
             }
         }
         BTreeSet::new()
