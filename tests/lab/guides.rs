@@ -1,5 +1,6 @@
 //! The example that opens each guide, on the boards of the first hour.
 
+mod bad_day;
 pub(crate) mod https;
 mod one_board;
 
@@ -18,6 +19,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("the_guide_for_a_docker_host_shows_what_skep_prints", docker_host),
         ("an_application_gets_https_as_its_guide_says", https::follow_guide),
         ("one_board_grows_to_three_as_its_guide_says", one_board::follow_guide),
+        ("the_bad_day_goes_as_its_page_says", bad_day::follow_guide),
     ]
 }
 
@@ -33,6 +35,16 @@ HTTPServer(("", 8099), Ntfy).serve_forever()'"#;
 const ACCOUNTS: &str = "ssh-keygen -qt ed25519 -N '' -f inventory/nas.key && cat inventory/nas.key.pub >>.ssh/authorized_keys
 git config --global user.name pi && git config --global user.email pi@localhost && git config --global push.default current
 git init -qb main --bare home.git && git init -qb main && git remote add origin home.git";
+
+/// Another user of the laptop, with a home and a key of its own. It has got the secrets by hand.
+const SECOND_COMPUTER: &str = r#"set -e; apt-get install -qy --no-install-recommends docker-cli; useradd -m desk
+runuser -l desk -c 'mkdir -m 700 .ssh; ssh-keygen -qt ed25519 -N "" -f .ssh/id_ed25519'
+cp ~desk/.ssh/id_ed25519.pub ~pi/desk.pub
+install -o desk -m 600 ~pi/inventory/nas.key ~pi/inventory/backup.password ~pi/ntfy.txt ~desk
+chmod a+rx ~pi; git config --system safe.directory '*'"#;
+
+const ON_SECOND_COMPUTER: &str = "set -e; git clone -q /home/pi/home.git; cd home
+mv ~/nas.key ~/backup.password inventory; skep status --accept-new-host-keys; skep plan";
 
 fn guides() {
     let bench = &bench("guides");
@@ -66,6 +78,14 @@ fn guides() {
     follow("serve", "The first push");
     follow("messages", "");
     follow("jobs", "");
+
+    bench.on(NODE, SECOND_COMPUTER);
+    follow("computers", "The plain `docker` command");
+    follow("computers", "A second computer");
+    laptop.run("git add inventory/cluster.yml *.yml && git commit -qm 'Add the rest' && git push -q");
+    let second = format!("runuser -l desk -c '{ON_SECOND_COMPUTER}' 2>&1");
+    let printed = bench.on(NODE, &second);
+    assert!(printed.contains("Nothing to do"), "{printed}");
 
     let old = bench.address(BOARDS[2]);
     let new = bench.ip(113);

@@ -31,7 +31,7 @@ fn state_of(bench: &Bench, node: &str) -> Vec<String> {
     bench.on(node, script).lines().map(str::to_owned).collect()
 }
 
-/// What packages leave behind when they are removed and not purged: `docs/reference/up.md` lists it.
+/// What packages leave behind when they are removed and not purged: `docs/up.md` names it.
 fn is_left_by_packages(line: &str) -> bool {
     const LEFT: &[&str] = &[
         "/etc/containerd/config.toml",

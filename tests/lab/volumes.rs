@@ -15,7 +15,7 @@ mod node_commands;
 mod power_cuts;
 mod real_copy;
 mod standby;
-mod store;
+pub(crate) mod store;
 mod successors;
 mod target;
 mod unread;

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::taken_out::{PAGE, keys_in_tables, keys_of_schema, path};
+use crate::taken_out::{PLAIN, keys_in_tables, keys_of_schema, path};
 
 #[test]
 fn each_command_and_key_has_a_kind_of_step_or_a_reason() {
     let all = &commands() | &keys_of_schema();
-    let (_, steering) = PAGE.split_once("## What only steers a run").unwrap();
+    let (_, steering) = PLAIN.split_once("## What only steers a run").unwrap();
     let mut decided = &keys_in_tables(steering) | &changed_keys(&all);
     for row in rows(include_str!("../../lab/lives/range.txt")) {
         match row[..] {

@@ -7,11 +7,14 @@ use serde_json::Value;
 /// The sources of a secret are values of their key.
 const SOURCES: [&str; 3] = ["env", "file", "command"];
 
-pub(crate) const PAGE: &str = include_str!("../../../docs/reference/taken-out.md");
+const PAGE: &str = include_str!("../../../docs/reference/taken-out.md");
+/// The keys for which nothing special happens.
+pub(crate) const PLAIN: &str = include_str!("plain_keys.md");
 
 #[test]
 fn the_manual_says_for_each_key_what_happens_without_it() {
-    assert_eq!(&keys_of_schema() ^ &keys_in_tables(PAGE), BTreeSet::new());
+    let decided = &keys_in_tables(PAGE) | &keys_in_tables(PLAIN);
+    assert_eq!(&keys_of_schema() ^ &decided, BTreeSet::new());
 }
 
 pub(crate) fn keys_of_schema() -> BTreeSet<String> {

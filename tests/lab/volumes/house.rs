@@ -162,7 +162,7 @@ fn a_move_that_fails(bench: &Bench) {
     );
 }
 
-/// The drill of docs/reference/backup.md.
+/// The drill of docs/bad-day.md.
 fn all_machines_are_lost(bench: &Bench) {
     let key = bench.lab().key().display().to_string();
     skep(bench, "volume backup").exits(0);

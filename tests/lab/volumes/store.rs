@@ -86,7 +86,7 @@ pub(super) fn lose_all(bench: &Bench, nodes: &[&str]) -> crate::support::Run {
 }
 
 /// Boots a lost node, and takes from it all but its packages.
-pub(super) fn flash_again(bench: &Bench, node: &str) {
+pub(crate) fn flash_again(bench: &Bench, node: &str) {
     bench.lab().start_node(node).expect("the node boots");
     bench.on(
         node,

@@ -1,5 +1,7 @@
 //! Writes the manual's table of compose keys from the lists that the conversion uses.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::service::CONVERTED;
 use super::unsupported::{HARMLESS, IGNORED, REFUSED};
 use super::{TOP, deploy};
@@ -60,42 +62,50 @@ const AT_THE_TOP: &[(&str, &str, &str)] = &[
     ),
 ];
 
-fn of_service(key: &str) -> String {
+/// What a swarm and skep do with a key. None if both just apply it.
+fn of_service(key: &str) -> Option<String> {
     if let Some((_, swarm, skep)) = SPECIAL.iter().find(|(own, ..)| *own == key) {
-        return row(key, swarm, skep);
+        return Some(cells(swarm, skep));
     }
     for (rows, verb) in [(IGNORED, "warns"), (REFUSED, "refuses")] {
         if let Some((_, effect, help)) = rows.iter().find(|(keys, ..)| keys.contains(&key)) {
-            return row(
-                key,
-                &format!("ignores it: {effect}"),
-                format!("{verb}: {help}").trim_end_matches(": "),
-            );
+            let skep = format!("{verb}: {help}");
+            return Some(cells(&format!("ignores it: {effect}"), skep.trim_end_matches(": ")));
         }
     }
     assert!(!HARMLESS.contains(&key), "{key} needs a line in SPECIAL");
-    row(key, "applies it", "passes it on")
+    None
 }
 
-fn row(key: &str, swarm: &str, skep: &str) -> String {
-    format!("| `{key}` | {swarm} | {skep} |\n")
+fn cells(swarm: &str, skep: &str) -> String {
+    format!("{swarm} | {skep}")
 }
 
-fn table(heading: &str, rows: impl Iterator<Item = String>) -> String {
-    let mut rows = Vec::from_iter(rows);
-    rows.sort();
-    format!("\n## {heading}\n\n| key | a swarm | skep |\n|---|---|---|\n{}", rows.concat())
+/// Keys with the same cells share a row, and those without cells a sentence.
+fn table(heading: &str, keys: impl Iterator<Item = (String, Option<String>)>) -> String {
+    let mut keys_of = BTreeMap::<_, Vec<_>>::new();
+    for (key, cells) in BTreeMap::from_iter(keys) {
+        keys_of.entry(cells).or_default().push(format!("`{key}`"));
+    }
+    let plain =
+        keys_of.remove(&None).map(|keys| format!("These work as in Docker: {}.\n\n", keys.join(", ")));
+    let row = |(cells, keys): (Option<String>, Vec<String>)| {
+        Some(format!("| {} | {} |\n", keys.join(", "), cells?))
+    };
+    let rows = String::from_iter(BTreeSet::from_iter(keys_of.into_iter().filter_map(row)));
+    format!("\n## {heading}\n\n{}| key | a swarm | skep |\n|---|---|---|\n{rows}", plain.unwrap_or_default())
 }
 
 #[test]
 fn the_manual_lists_all_compose_keys() {
     let keys = Vec::from_iter(CONVERTED.into_iter().chain(HARMLESS).chain(super::unsupported::keys()));
     assert!(SPECIAL.iter().all(|(key, ..)| keys.contains(key)));
-    let of_deploy = deploy::KEYS.map(|key| of_service(&format!("deploy.{key}")));
-    let services = keys.into_iter().filter(|key| *key != "deploy").map(of_service).chain(of_deploy);
+    let of_deploy = deploy::KEYS.map(|key| format!("deploy.{key}"));
+    let services = keys.into_iter().filter(|key| *key != "deploy").map(str::to_owned).chain(of_deploy);
+    let services = services.map(|key| (key.clone(), of_service(&key)));
     let top = TOP.into_iter().map(|key| {
         let (_, swarm, skep) = AT_THE_TOP.iter().find(|(own, ..)| *own == key).expect("each key has a line");
-        row(key, swarm, skep)
+        (key.to_owned(), Some(cells(swarm, skep)))
     });
     let page = std::fs::read_to_string(PAGE).unwrap();
     let (opening, _) = page.split_once(MARK).unwrap();

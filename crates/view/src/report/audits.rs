@@ -16,8 +16,6 @@ use skep_plan::cluster::obstacle::why_unread;
 use skep_plan::cluster::{Evidence, Severity};
 use skep_plan::rules::grouped;
 
-#[cfg(test)]
-use explain::markdown;
 pub use explain::{explanation, list};
 pub use page::page;
 

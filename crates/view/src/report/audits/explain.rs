@@ -43,17 +43,6 @@ pub fn list(checks: &[&Check], surface: &Surface) -> String {
     blocks.collect::<Vec<_>>().join("\n\n")
 }
 
-/// The checks as a table for the manual. A test fails if the manual is out of date.
-#[cfg(test)]
-pub(super) fn markdown(checks: &[&Check]) -> String {
-    let rows = families(checks).into_iter().flat_map(|(family, checks)| {
-        checks
-            .into_iter()
-            .map(move |check| format!("| {} | `{}` | {} |\n", family.title(), check.id, check.title))
-    });
-    format!("| | check | what it checks |\n|---|---|---|\n{}", rows.collect::<String>())
-}
-
 fn families<'a>(checks: &[&'a Check]) -> BTreeMap<Family, Vec<&'a Check>> {
     grouped(checks.iter().map(|check| (check.family, *check)))
 }

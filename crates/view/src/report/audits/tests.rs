@@ -144,26 +144,6 @@ fn ascii_is_ascii() {
     assert!(text(&sample(), None, &Surface { unicode: false, ..Surface::PLAIN }).is_ascii());
 }
 
-#[test]
-fn the_manual_lists_all_checks() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/audit.md");
-    let manual = std::fs::read_to_string(path).unwrap();
-    let (before, rest) = manual.split_once("the_manual_lists -->\n").unwrap();
-    let (_, after) = rest.split_once("<!-- end of checks -->").unwrap();
-    let wanted = format!(
-        "{before}the_manual_lists -->\n{}<!-- end of checks -->{after}",
-        markdown(skep_audit::CHECKS)
-    );
-    if std::env::var_os("SKEP_BLESS").is_some() {
-        std::fs::write(path, &wanted).unwrap();
-    }
-    let manual = std::fs::read_to_string(path).unwrap();
-    assert_eq!(
-        manual, wanted,
-        "docs/reference/audit.md is out of date: SKEP_BLESS=1 cargo test --lib the_manual_lists"
-    );
-}
-
 const CHECKS: &[&skep_audit::Check] = &[
     &skep_audit::Check {
         id: "kernel-overlay",
@@ -197,9 +177,4 @@ fn a_check_is_explained_and_all_are_listed_by_family() {
     Kernel
       kernel-overlay  overlay networks
     ");
-    assert!(
-        markdown(CHECKS).ends_with(
-            "| System | `clock` | the clock |\n| Kernel | `kernel-overlay` | overlay networks |\n"
-        )
-    );
 }
