@@ -35,12 +35,14 @@ fn refusal(line: &str) -> Option<String> {
 
 /// The commands that begin with `skep`, in code blocks and between backticks.
 fn commands(page: &str) -> Vec<&str> {
-    let mut in_block = false;
+    let mut block = None;
     let mut commands = Vec::new();
     for line in page.lines() {
-        if line.trim_start().starts_with("```") {
-            in_block = !in_block;
-        } else if in_block {
+        if let Some(language) = line.trim_start().strip_prefix("```") {
+            block = block.is_none().then_some(language);
+        } else if block == Some("console") {
+            commands.extend(line.trim_start().strip_prefix("$ "));
+        } else if block.is_some() {
             commands.push(line.trim_start().trim_start_matches("$ "));
         } else {
             commands.extend(line.split('`').skip(1).step_by(2));

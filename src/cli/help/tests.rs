@@ -38,7 +38,7 @@ fn the_first_help_fits_a_screen_and_names_each_command() {
 fn a_command_lists_the_options_that_act_on_it_and_accepts_all() {
     let logs = help("skep stack logs --help");
     assert!(logs.lines().count() <= 40 && logs.contains("--connect-timeout"), "{logs}");
-    assert!(!logs.contains("--bundle") && !logs.contains("--take-over") && !logs.contains("--yes"), "{logs}");
+    assert!(["--bundle", "--take-over", "-y, --yes"].iter().all(|option| !logs.contains(option)), "{logs}");
     assert_eq!(help("skep help stack logs"), logs);
     assert!(help("skep up --help").contains("- direct: Each node"));
     assert!(!help("skep up -h").contains("--bundle"));

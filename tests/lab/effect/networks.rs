@@ -118,8 +118,9 @@ fn restart_after_demotions(bench: &Bench, command: &str) {
     skep(bench, "up").exits(0);
     skep(bench, "node reboot n2 n3").exits(0);
     skep(bench, "node demote n2 n3").exits(0);
-    skep(bench, command).exits(0).prints("the engine of n2 restarts in this plan").never("once more");
+    let run = skep(bench, command).exits(0);
     assert!(overlay_passes(bench, "n1", "n2") && overlay_passes(bench, "n1", "n3"));
+    run.prints("the engine of n2 restarts in this plan").never("once more");
 }
 
 /// The engines find each other some time after their boot. The firewall rule makes that time longer than a start takes.
