@@ -27,8 +27,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("keys_that_are_taken_out_end_what_skep_has_made", keys_taken_out),
         ("faults_of_apt_and_dpkg_and_a_missing_mkfs_are_cured", hosts),
         ("an_upgraded_engine_runs_and_a_bad_one_reaches_only_one_node", upgrades::engine),
-        ("a_worker_restarts_if_former_managers_lose_the_only_one", networks::reboot_after_demotions),
-        ("a_worker_also_restarts_after_a_backup_of_the_only_manager", networks::backup_after_demotions),
+        ("former_managers_find_the_only_one_after_its_reboot", networks::reboot_after_demotions),
+        ("a_worker_restarts_if_former_managers_lose_the_only_one", networks::backup_after_demotions),
         ("an_engine_that_stays_out_of_the_overlay_restarts_once_more", networks::lost_after_a_restart),
         (
             "an_engine_that_stays_out_of_the_overlay_after_its_join_restarts",

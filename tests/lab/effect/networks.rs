@@ -1,7 +1,7 @@
 //! Addresses with which a swarm looks healthy, or broken, and is not.
 
 use super::{NODES, overlay_passes, printed, swarm};
-use crate::support::{Bench, confirmed as skep, lasting};
+use crate::support::{Bench, Run, confirmed as skep, lasting};
 
 pub(super) fn second_address() {
     let bench = &Bench::with_engine("effect-source", 2);
@@ -101,26 +101,29 @@ pub(super) fn lost_after_a_second_join() {
     skep(bench, "plan --exit-code").exits(0);
 }
 
-/// The workers have started as managers, so each is content with the other one.
+/// Before a reboot, skep drops the manager's last gossip. So the workers take it for failed, and keep looking for it.
 pub(super) fn reboot_after_demotions() {
-    restart_after_demotions(&Bench::with_engine("effect-demoted", 3), "node reboot n1");
+    restart_after_demotions(&Bench::with_engine("effect-demoted", 3), "node reboot n1")
+        .never("the engine of");
 }
 
 pub(super) fn backup_after_demotions() {
     let bench = &Bench::with_engine("demoted-backup", 3);
     let (file, key) = (bench.file("swarm.age"), bench.lab().key());
-    restart_after_demotions(bench, &format!("swarm backup -o {} -r {}.pub", file.display(), key.display()));
+    restart_after_demotions(bench, &format!("swarm backup -o {} -r {}.pub", file.display(), key.display()))
+        .prints("the engine of n2 restarts in this plan")
+        .never("once more");
 }
 
-/// `command` restarts the engine of n1.
-fn restart_after_demotions(bench: &Bench, command: &str) {
+/// The workers have started as managers, so each is content with the other one. `command` restarts the engine of n1.
+fn restart_after_demotions(bench: &Bench, command: &str) -> Run {
     bench.inventory(&[("n1", "manager"), ("n2", "manager"), ("n3", "manager")], "");
     skep(bench, "up").exits(0);
     skep(bench, "node reboot n2 n3").exits(0);
     skep(bench, "node demote n2 n3").exits(0);
     let run = skep(bench, command).exits(0);
     assert!(overlay_passes(bench, "n1", "n2") && overlay_passes(bench, "n1", "n3"));
-    run.prints("the engine of n2 restarts in this plan").never("once more");
+    run
 }
 
 /// The engines find each other some time after their boot. The firewall rule makes that time longer than a start takes.

@@ -267,7 +267,7 @@ fn changes_by_hand_are_listed(house: &House) {
     house.image("n1", "localhost:1/sh:2", "2");
     house
         .bench
-        .on("n1", "docker service update -d --image localhost:1/sh:2 web_app; docker service rm web_side");
+        .on("n1", "docker service update -q --image localhost:1/sh:2 web_app; docker service rm web_side");
     for _ in 0..2 {
         let status = house.skep("serve status --json").exits(0).events().remove(0);
         assert_eq!(
