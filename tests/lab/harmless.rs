@@ -167,7 +167,7 @@ fn full_disk() {
     bench.inventory(&MANAGERS, "");
     bench.skep(&["up", "--yes"]).exits(0);
     bench.on("n3", "cat /dev/zero >/var/lib/docker/filler || true");
-    bench.skep(&["status"]).exits(1).prints("only 0 MiB of its disk are free, in /var/lib/docker");
+    bench.skep(&["status"]).exits(1).prints("/var/lib/docker of n3 is full");
     bench.skep(&["up", "--yes"]).exits(1).says("n3 is a manager without room for its log");
 
     bench.on("n3", "docker swarm leave --force; cat /dev/zero >>/var/lib/docker/filler || true");

@@ -61,6 +61,7 @@ const ACCEPTED: &[(&str, &str)] = &[
     ("upgrade", "engine"),
     ("volume backup", ""),
     ("volume repair", ""),
+    ("volume rm", "--old"),
     ("image push", "localhost/own:1 --from own.tar"),
     ("image prune", ""),
     ("stack exec", "web_app /bin/sleep 0"),
@@ -148,10 +149,14 @@ fn commands(bench: &Bench, words: &str) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     if !help.contains("<COMMAND>") {
         all.insert(words.to_owned());
+        if !help.contains("\nCommands:\n") {
+            return all;
+        }
     }
-    let section =
-        help.split("\nCommands:\n").nth(1).unwrap_or_default().lines().take_while(|line| !line.is_empty());
-    let names = section.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let others = ["Arguments:", "Options:", "Common options:", "Examples:"];
+    let is_group = |section: &&str| !others.iter().any(|heading| section.starts_with(heading));
+    let lines = help.split("\n\n").filter(is_group).flat_map(str::lines);
+    let names = lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     for name in names.filter(|name| !["", "help"].contains(name)) {
         all.extend(commands(bench, format!("{words} {name}").trim()));
     }
