@@ -169,6 +169,8 @@ fn full_disk() {
     bench.on("n3", "cat /dev/zero >/var/lib/docker/filler || true");
     bench.skep(&["status"]).exits(1).prints("/var/lib/docker of n3 is full");
     bench.skep(&["up", "--yes"]).exits(1).says("/var/lib/docker of n3 is full");
+    bench.on("n3", "truncate -s -40M /var/lib/docker/filler");
+    bench.skep(&["up", "--yes"]).exits(1).says("n3 is a manager without room for its log");
 
     bench.on("n3", "docker swarm leave --force; cat /dev/zero >>/var/lib/docker/filler || true");
     bench.skep(&["plan"]).prints("n3 does not become a manager: only 0 MiB").never("join as manager");
