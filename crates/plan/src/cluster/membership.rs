@@ -416,6 +416,13 @@ pub fn is_reachable(node: &SwarmNode) -> bool {
     node.reachability.as_deref() == Some("reachable")
 }
 
+/// Sorts members that give up their role or leave: workers, then managers that do not answer, because they only raise the
+/// quorum, and the leader last. Otherwise the next one may lead and step down too, before the workers have found it. The
+/// swarm then takes them for down, and moves their tasks.
+pub(crate) fn turn_to_go(node: &SwarmNode) -> impl Ord + use<> {
+    (is_manager(node), is_reachable(node), node.leader)
+}
+
 /// Whether a member works.
 pub fn is_ready(node: &SwarmNode) -> bool {
     node.state == "ready"

@@ -7,7 +7,9 @@ use skep_agent::backup::folders::labelled_volume;
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::{Inventory, Node, NodeName};
 
-use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager, kept, role_differs};
+use crate::cluster::membership::{
+    Membership, NodeStanding, OurSwarm, is_manager, kept, role_differs, turn_to_go,
+};
 use crate::cluster::quorum::Shift;
 use crate::cluster::{ClusterView, Finding, Standing, labelled_name};
 use crate::plan::swarm::SwarmAction;
@@ -43,9 +45,10 @@ impl Planner<'_> {
         let (view, membership) = (self.view, self.membership);
         // Nodes outside `--limit` are not changed, and members that are not in the inventory are always outside.
         let leaves = |record: &&SwarmNode| view.choices.limit.is_none() && leaves(view.inventory, record);
-        for record in
-            strangers(membership, roster).filter(leaves).filter(|it| membership.answers(it) == alive)
-        {
+        let mut leaving = Vec::from_iter(strangers(membership, roster).filter(leaves));
+        leaving.retain(|record| membership.answers(record) == alive);
+        leaving.sort_by_key(|record| turn_to_go(record));
+        for record in leaving {
             let name = NodeName(labelled_name(record).unwrap_or(&record.hostname).clone());
             if !self.parity.keeps(&name) {
                 self.add(&roster.via, |planner| planner.remove(name, record, alive));

@@ -6,7 +6,7 @@ use skep_base::words::list;
 use skep_inventory::hardware;
 use skep_inventory::model::NodeName;
 
-use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, kept};
+use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, kept, turn_to_go};
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
@@ -15,12 +15,12 @@ use crate::cluster::{ClusterView, Finding, Holdings, NODE_LABEL, is_labelled, ke
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
 
-/// The plan after which `nodes` are no longer in the swarm. Workers leave first. Nodes that are in no swarm need no step.
+/// The plan after which `nodes` are no longer in the swarm. Nodes that are in no swarm need no step.
 pub fn removal(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
     let membership = view.membership();
     let mut managers = membership.managers();
     let mut nodes: Vec<_> = nodes.iter().collect();
-    nodes.sort_by_key(|name| record(membership, name).is_some_and(is_manager));
+    nodes.sort_by_key(|name| record(membership, name).map(turn_to_go));
     all_or_nothing(nodes.into_iter().map(|name| leave(membership, &mut managers, name)))
 }
 
@@ -219,6 +219,16 @@ mod tests {
         let (steps, refusals) = planned(&roles, &["n3"], &["n3"]);
         assert_eq!(steps, ["n1 remove the member n3 (id-n3), which is not in the inventory"]);
         assert_eq!(refusals, [""; 0]);
+    }
+
+    #[test]
+    fn a_dead_manager_leaves_first_and_the_leader_last() {
+        let roles = [("n1", M), ("n2", M), ("n3", M)];
+        let (steps, _) = planned(&roles, &[], &["n1", "n2"]);
+        assert_eq!(steps, ["n2 leave the swarm, as manager", "n1 leave the swarm, as manager"]);
+        let (steps, _) = planned(&roles, &["n3"], &["n2", "n3"]);
+        let dead = "n1 remove the member n3 (id-n3), which is not in the inventory";
+        assert_eq!(steps, [dead, "n2 leave the swarm, as manager"]);
     }
 
     #[test]

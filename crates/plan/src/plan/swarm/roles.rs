@@ -3,7 +3,7 @@
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::{Node, NodeName, Role};
 
-use crate::cluster::membership::{is_manager, is_reachable, is_ready, role};
+use crate::cluster::membership::{is_manager, is_reachable, is_ready, role, turn_to_go};
 use crate::cluster::on_disk::ip;
 use crate::cluster::quorum::Shift;
 use crate::cluster::{ClusterView, Finding, restoring};
@@ -76,11 +76,10 @@ impl<'a> Planner<'a> {
         Ok(SwarmAction::Promote { node_id: record.id.clone() })
     }
 
-    /// Demotes managers that should be workers, as long as the others keep a quorum. Managers that do not answer are
-    /// demoted first, because they only raise the quorum.
+    /// Demotes managers that should be workers, as long as the others keep a quorum.
     pub(super) fn demote(&mut self) {
         let mut demoted = self.members_that_lack(Role::Worker);
-        demoted.sort_by_key(|(_, record)| is_reachable(record));
+        demoted.sort_by_key(|(_, record)| turn_to_go(record));
         for (node, record) in demoted {
             self.add(&node.name, |planner| {
                 planner.managers.shift(Shift::loss(is_reachable(record)), "demote", &node.name)?;

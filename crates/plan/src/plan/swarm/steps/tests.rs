@@ -303,7 +303,7 @@ fn roles_change_with_promotions_first() {
     let world = World::new("home").manager("n1").manager("n2").worker("n3").worker("n4").manager("n5");
     let plan = plan(&world.swarm("c1", Some("home"), &members));
     let expected =
-        ["n5 join manager", "n1 promote id-n1", "n2 promote id-n2", "n3 demote id-n3", "n4 demote id-n4"];
+        ["n5 join manager", "n1 promote id-n1", "n2 promote id-n2", "n4 demote id-n4", "n3 demote id-n3"];
     assert_eq!(short(&plan.steps), expected);
     assert_findings("roles", &plan.warnings, &[]);
 }
@@ -318,6 +318,13 @@ fn fewer_managers_are_warned_of() {
         &plan.warnings,
         &["the swarm has only 1 manager", "survives the loss of 1 manager now, but of none"],
     );
+}
+
+#[test]
+fn the_leader_is_demoted_last() {
+    let world = World::new("home").worker("n1").worker("n2").manager("n3").worker("n4");
+    let plan = plan(&world.swarm("c1", Some("home"), THREE));
+    assert_eq!(short(&plan.steps), ["n2 demote id-n2", "n1 demote id-n1"]);
 }
 
 #[test]
