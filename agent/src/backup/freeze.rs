@@ -13,7 +13,7 @@ use skep_wait::Wait;
 use super::engine::LocalEngine;
 use super::places::JOBS;
 use super::volume::Volume;
-use crate::host::{Fault, Host, files_in, text};
+use crate::host::{Fault, Host};
 
 /// The end of the name of a job's file with IDs.
 pub(super) const LIST: &str = "frozen";
@@ -55,16 +55,18 @@ pub(super) fn thaw_after_kill(engine: LocalEngine<'_>, list: &Path) -> Result<()
 
 /// Thaws what earlier jobs have left frozen. The caller must have the lock.
 pub(super) fn thaw_leftovers(engine: LocalEngine<'_>) -> Result<(), Fault> {
-    lists(engine.0).try_for_each(|list| thaw(engine, &engine.0.path(list)))
+    lists(engine.0)?.try_for_each(|list| thaw(engine, &engine.0.path(list)))
 }
 
 /// The IDs of the containers that jobs have frozen, or are about to freeze, one on each line.
-pub(crate) fn frozen_ids(host: &Host) -> String {
-    lists(host).map(|list| text(host, &list) + "\n").collect()
+pub(crate) fn frozen_ids(host: &Host) -> Result<String, Fault> {
+    // A job that has ended since has removed its list.
+    lists(host)?.map(|list| Ok(host.read_text(list)?.unwrap_or_default() + "\n")).collect()
 }
 
-fn lists(host: &Host) -> impl Iterator<Item = String> {
-    files_in(host, JOBS).into_iter().filter(|path| path.ends_with(LIST))
+fn lists(host: &Host) -> Result<impl Iterator<Item = String>, Fault> {
+    let names = host.names(JOBS)?.into_iter().filter(|name| name.ends_with(LIST));
+    Ok(names.map(|name| format!("{JOBS}/{name}")))
 }
 
 /// Tries until the engine reports none of the containers as frozen.

@@ -1,5 +1,7 @@
 //! The Compose projects that skep has deployed on a host, and what their containers do now.
 
+use std::fmt::Display;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_docker::{Activity, Container, ContainerFile};
@@ -8,7 +10,7 @@ use super::engine::ENGINE_ANSWER_LIMIT;
 use super::project_state;
 use super::read::names_in;
 use crate::backup::frozen_ids;
-use crate::host::{Host, http, text};
+use crate::host::{Fault, Host, http, text};
 
 /// Each project has a folder here, which only root can open.
 pub const FOLDER: &str = "/var/lib/skep-projects";
@@ -77,12 +79,14 @@ impl Projects {
             answer => answer,
         };
         // A freeze may end or begin while the engine answers.
-        let mut frozen = frozen_ids(host);
+        let before = frozen_ids(host);
         let listed = get("/containers/json?all=true")?;
-        frozen += &frozen_ids(host);
+        let frozen = before.and_then(|before| Ok(before + &frozen_ids(host)?));
         for container in Container::all(&listed) {
             let Some(mut own) = ProjectContainer::of(&container) else { continue };
-            own.is_paused = container.is_paused() && !frozen.contains(&own.id);
+            if container.is_paused() {
+                own.note_pause(frozen.as_deref());
+            }
             if project_state::needs_details(&container) || Activity::is_recent(&own.status) {
                 match (details(&own.id), container.network_owner().map(details).transpose()) {
                     (Ok(details), Ok(of_owner)) => project_state::complete(
@@ -91,9 +95,7 @@ impl Projects {
                         of_owner.as_ref().map(ContainerFile),
                     ),
                     // One container that hangs says nothing about the others.
-                    (Err(cause), _) | (_, Err(cause)) => {
-                        own.status = format!("its state is not known: {cause}")
-                    }
+                    (Err(cause), _) | (_, Err(cause)) => own.note_unknown(cause),
                 }
             }
             found.containers.push(own);
@@ -121,5 +123,45 @@ impl ProjectContainer {
             is_paused: false,
             recent_restarts: None,
         })
+    }
+
+    /// The engine says that it is paused. Backups have frozen the containers with these IDs.
+    fn note_pause(&mut self, frozen: Result<&str, &Fault>) {
+        match frozen {
+            Ok(ids) => self.is_paused = !ids.contains(&self.id),
+            Err(fault) => self.note_unknown(fault),
+        }
+    }
+
+    fn note_unknown(&mut self, cause: impl Display) {
+        self.status = format!("its state is not known: {cause}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::backup::places::JOBS;
+
+    #[test]
+    fn a_pause_is_the_users_only_if_no_backup_can_have_made_it() {
+        let root = tempfile::tempdir().expect("a temporary directory");
+        let host = Host::at(root.path());
+        let paused = |id: &str| {
+            let mut container = ProjectContainer { id: id.to_owned(), ..ProjectContainer::default() };
+            container.note_pause(frozen_ids(&host).as_deref());
+            container
+        };
+        assert!(paused("c1").is_paused);
+
+        fs::create_dir_all(host.path(JOBS)).expect("a folder");
+        fs::write(host.path(JOBS).join("1.frozen"), "c1").expect("a list");
+        assert!(!paused("c1").is_paused && paused("c2").is_paused);
+
+        fs::create_dir(host.path(JOBS).join("2.frozen")).expect("something that cannot be read");
+        let unknown = paused("c2");
+        assert!(!unknown.is_paused && unknown.status.contains("2.frozen"), "{unknown:?}");
     }
 }
