@@ -36,10 +36,11 @@ impl Executor<'_> {
             let tried = try_paths(self.sessions, senders, members).await;
             let blocked = &tried.blocked - known;
             if blocked.is_empty() {
-                if tried.has_ingress || wait.elapsed() > ATTACHING || !wait.goes_on().await {
-                    break;
+                let may_attach = !tried.has_ingress && wait.elapsed() <= ATTACHING;
+                if may_attach && wait.goes_on().await {
+                    continue;
                 }
-                continue;
+                break;
             }
             // The other paths of both ends show which of them is cut off.
             let ends = blocked.iter().flat_map(Path::ends).cloned().collect();
@@ -49,7 +50,8 @@ impl Executor<'_> {
             }
             // If older members miss each other too, their only manager may have restarted just before this run.
             // That shows only for a while: they find their manager first, and the new members in a later round of gossip.
-            if all.iter().any(|path| path.ends().iter().all(|end| !senders.contains(end))) {
+            let is_among_older = |path: &Path| path.ends().iter().all(|end| !senders.contains(end));
+            if all.iter().any(is_among_older) {
                 wait.set_limit(AFTER_A_RESTART);
             }
             if !wait.goes_on().await {

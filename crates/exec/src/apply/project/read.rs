@@ -123,19 +123,24 @@ impl Compose<'_> {
 
     /// How these services are now.
     pub async fn judge(&self, note: &Note) -> Result<Vec<ProjectHealth>, Fault> {
-        let containers = self.api.all_containers().await.map_err(|error| self.fault(error))?;
-        Ok(note
-            .judge(self.session.node(), &self.states(&containers).await.map_err(|error| self.fault(error))?))
+        let (_, states) = self.read_states().await.map_err(|error| self.fault(error))?;
+        Ok(note.judge(self.session.node(), &states))
     }
 
     /// The same for a list. A paused container does not count as running there, even during a backup.
     pub async fn list(&self, note: &Note) -> Result<Vec<ProjectHealth>, Fault> {
-        let containers = self.api.all_containers().await.map_err(|error| self.fault(error))?;
-        let mut states = self.states(&containers).await.map_err(|error| self.fault(error))?;
+        let (containers, mut states) = self.read_states().await.map_err(|error| self.fault(error))?;
         for state in &mut states {
             state.is_paused = containers.iter().any(|one| one.id() == state.id && one.is_paused());
         }
         Ok(note.judge(self.session.node(), &states))
+    }
+
+    /// All containers of the node, and the states of those of this project.
+    async fn read_states(&self) -> Result<(Vec<Container>, Vec<ProjectContainer>), Error> {
+        let containers = self.api.all_containers().await?;
+        let states = self.states(&containers).await?;
+        Ok((containers, states))
     }
 
     pub(super) async fn volumes(&self) -> Result<BTreeSet<String>, Error> {
