@@ -181,9 +181,10 @@ impl Home<'_> {
 
     fn take_over(&mut self, holder: &'static str, cut: Instant) -> String {
         let status = skep(self.bench, "status").stdout;
-        assert!(status.matches("starts it from its copy (").count() == KINDS.len(), "{status}");
-        let command = status.split('`').find(|part| part.starts_with("skep volume restore")).expect(&status);
-        skep(self.bench, command.trim_start_matches("skep ")).exits(0);
+        let advice = format!("`skep node lost {}` starts it from its copy (", self.node);
+        assert!(status.matches(&advice).count() == KINDS.len(), "{status}");
+        // The node comes back for the next cuts, so it stays a member.
+        skep(self.bench, &format!("volume restore --lost {}", self.node)).exits(0);
         self.node = holder;
         let before = std::mem::take(&mut self.confirmed);
         let mut lacks = Vec::new();
