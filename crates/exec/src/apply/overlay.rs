@@ -16,8 +16,9 @@ use crate::overlay::try_paths;
 /// How long the first member may take to join `ingress`. None does if the swarm has no such network.
 const ATTACHING: Duration = Duration::from_secs(5);
 
-/// How long new members may take to learn of each other. Their gossip sends all that it knows every 30 s.
-pub(super) const AFTER_A_JOIN: Duration = Duration::from_secs(40);
+/// How long new members may take to learn of each other. Their gossip repeats who is in which network every 30 s, and
+/// the addresses in it on another timer of 30 s. A node drops an address until it has the first news, so it may need both.
+pub(super) const AFTER_A_JOIN: Duration = Duration::from_secs(70);
 
 /// The same after a restart. The only manager knows no other node then, and its workers look for it once a minute.
 pub(super) const AFTER_A_RESTART: Duration = Duration::from_secs(130);
