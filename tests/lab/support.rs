@@ -436,11 +436,8 @@ impl Run {
 
     /// Whether the run has refused the command with these arguments, and `next:` has nothing but that command.
     pub(crate) fn repeats_refused(&self, arguments: &[&str]) -> bool {
-        // After a step that has failed, the rest may be impossible. The same command tries that step again.
-        let is_failed_step = |line: &str| line.contains(" failed: ") && !line.contains(" connect ");
-        let is_impossible =
-            self.stdout.contains("Nothing can be done;") && !self.stderr.lines().any(is_failed_step);
-        let is_refused = [2, 6].contains(&self.code) || self.stdout.contains("Refused:") || is_impossible;
+        let is_refused = [2, 6].contains(&self.code)
+            || ["Refused:", "Nothing can be done;"].iter().any(|words| self.stdout.contains(words));
         let is_typed = |line: &str| match &Vec::from_iter(line.split_whitespace())[..] {
             ["skep", "-i", _, words @ ..] | ["skep", words @ ..] => {
                 words.iter().all(|word| arguments.contains(word))
