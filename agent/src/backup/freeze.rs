@@ -4,6 +4,7 @@
 //! that fails too, the next job thaws them. After a power cut nothing is frozen, and the file is gone.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::Duration;
@@ -71,7 +72,15 @@ fn lists(host: &Host) -> Result<impl Iterator<Item = String>, Fault> {
 
 /// Tries until the engine reports none of the containers as frozen.
 fn thaw(engine: LocalEngine<'_>, list: &Path) -> Result<(), Fault> {
-    let Ok(ids) = fs::read_to_string(list) else { return Ok(()) };
+    let ids = match fs::read_to_string(list) {
+        Ok(ids) => ids,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        Err(error) => {
+            let help =
+                "see `docker ps --filter status=paused`, and run `docker unpause` for what the backup froze";
+            return Err(Fault::new(list.display(), error).help(help));
+        }
+    };
     let wait = Wait::new("the containers to thaw", Duration::from_secs(60)).every(Duration::from_secs(1));
     loop {
         // The engine refuses containers that are not frozen, or are gone.
@@ -87,4 +96,21 @@ fn thaw(engine: LocalEngine<'_>, list: &Path) -> Result<(), Fault> {
     }
     let _ = fs::remove_file(list);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_missing_list_means_that_nothing_is_frozen() {
+        let root = tempfile::tempdir().unwrap();
+        let host = Host::at(root.path());
+        let list = root.path().join("job.frozen");
+        thaw(LocalEngine(&host), &list).unwrap();
+
+        fs::create_dir(&list).unwrap();
+        let fault = thaw(LocalEngine(&host), &list).unwrap_err();
+        assert!(fault.to_string().contains("job.frozen"), "{fault}");
+    }
 }
