@@ -101,6 +101,12 @@ impl Run<'_> {
         !has_failed_step || self.command == Command::VolumeBackup
     }
 
+    /// The next step if this run cannot succeed before its errors are fixed.
+    pub(super) fn again_after_fix(&self) -> String {
+        let command = format!("{}{}{}", self.again(), self.repeated_arguments(), self.repeated_limit());
+        after_fix(&self.on_this_inventory(&command))
+    }
+
     /// The command as the user has to type it for this inventory.
     pub(crate) fn on_this_inventory(&self, command: &str) -> String {
         let path = &self.common.inventory;
@@ -143,7 +149,7 @@ impl End<'_> {
 }
 
 /// The next step if a command would fail in the same way until the user has done something.
-pub(super) fn after_fix(command: &str) -> String {
+fn after_fix(command: &str) -> String {
     format!("fix the errors above; then `{command}`")
 }
 

@@ -7,7 +7,6 @@ use skep_plan::cluster::health::Health;
 use skep_view::report::Cue;
 use skep_watch::next_step::left_open;
 
-use crate::run::end::after_fix;
 use crate::run::exit::Halt;
 use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
@@ -24,12 +23,7 @@ pub(super) fn explain(flow: &Workflow<'_>, stacks: &Stacks) {
         Some(first @ (NextCommand::Unlock | NextCommand::Finish(_))) => {
             run.on_this_inventory(&first.arguments())
         }
-        _ => after_fix(&run.on_this_inventory(&format!(
-            "{}{}{}",
-            run.again(),
-            run.repeated_arguments(),
-            run.repeated_limit()
-        ))),
+        _ => run.again_after_fix(),
     };
     if run.edit.is_none() {
         run.common.cue(Cue::Next(vec![next]));

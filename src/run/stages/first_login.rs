@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use skep_event::Event;
-use skep_exec::apply::{Account, Accounts, millis};
+use skep_exec::apply::{Account, Accounts, any_failed, millis};
 use skep_exec::fleet;
 use skep_plan::plan::{self, Action, PhaseName, Plan, Step};
 use skep_view::report::Cue;
@@ -47,7 +47,12 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
             return Outcome::Halted(Halt::Usage);
         }
     }
-    Outcome::Done
+    // skep has waited and tried again already, so the same command would fail in the same way.
+    if any_failed(&flow.accounts) {
+        flow.run.common.cue(Cue::Next(vec![flow.run.again_after_fix()]));
+    }
+    // Without a host, a second plan could only repeat the errors.
+    if flow.fleet.hosts.is_empty() { Outcome::Open } else { Outcome::Done }
 }
 
 async fn carry_out(run: &Run<'_>, plan: &Plan, fleet: &mut Fleet) -> io::Result<Accounts> {

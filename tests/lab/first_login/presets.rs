@@ -205,7 +205,8 @@ pub(super) fn gone() {
             thread::sleep(Duration::from_secs(10));
             bench.on("n1", "systemctl stop ssh; kill $(pgrep sshd)");
         });
-        bench.skep(&UP).exits(1).says("`skep scan`").says("`mac:`");
+        let up = bench.skep(&UP).exits(1).says("`skep scan`").says("`mac:`");
+        up.says("fix the errors above; then").never("--assume-new");
     });
     assert_eq!(passwords(&bench), "");
 }
