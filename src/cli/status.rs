@@ -12,6 +12,7 @@ use crate::run::commands::watch::{Watched, browser, messages, terminal};
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
+use crate::run::nodes::history;
 use crate::run::options::Common;
 use crate::run::stack::served;
 use crate::run::{Run, exit};
@@ -68,6 +69,11 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
                     "{step}; if it is lost for good: `{}`",
                     run.on_this_inventory(&format!("node lost {names}"))
                 )
+            }
+            // `skep serve` would deploy the same files again.
+            NextStep::Commit if history::has_deployed_badly(&inventory.path) => {
+                let up = run.on_this_inventory("up");
+                format!("correct what went wrong in the last deployment; then `{up}`, before you commit")
             }
             NextStep::Commit => served::commit_command(&run),
             other => other.to_string(),

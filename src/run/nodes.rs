@@ -6,7 +6,7 @@ pub(crate) mod connections;
 pub(crate) mod early_answers;
 pub(super) mod fleet;
 pub(crate) mod former;
-pub(super) mod history;
+pub(crate) mod history;
 pub(crate) mod loss;
 pub(crate) mod manager;
 pub(super) mod outdated;

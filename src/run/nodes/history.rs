@@ -5,8 +5,8 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use skep_agent::resource::file::sha256;
-use skep_event::Event;
-use skep_exec::apply::{self, Record, state_dir};
+use skep_event::{Command, Event};
+use skep_exec::apply::{self, Ending, Record, state_dir};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::revisions::{FileState, Revisions};
@@ -74,12 +74,27 @@ pub(crate) fn has_had(path: &Path, node: &NodeName) -> bool {
 
 /// Whether a run from this computer has had a plan for this stack.
 pub(crate) fn knows_stack(name: &str) -> bool {
-    let state = state_dir();
-    let records =
-        apply::list(&state).unwrap_or_default().into_iter().filter_map(|id| Record::read(&state, &id).ok());
-    records
+    records()
         .flat_map(|record| record.events)
         .any(|event| matches!(event, Event::StackPlanned { plan } if plan.stack == name))
+}
+
+/// Whether the last deployment of an inventory file from this computer has failed, or was rolled back.
+pub(crate) fn has_deployed_badly(path: &Path) -> bool {
+    let Some(path) = real(path) else { return false };
+    records_of(&path).find_map(|record| is_bad_deployment(&record)).unwrap_or(false)
+}
+
+/// None if the run says nothing about the files of the stacks.
+fn is_bad_deployment(record: &Record) -> Option<bool> {
+    let Event::Started { command, .. } = record.started()? else { return None };
+    let has_failed = record.events.iter().any(|event| matches!(event, Event::ServiceFailed { .. }));
+    let went_well = record.ending() == Ending::Ok;
+    match command {
+        Command::StackRollback if went_well => Some(true),
+        Command::Up | Command::StackDeploy if has_failed || went_well => Some(has_failed),
+        _ => None,
+    }
 }
 
 /// What identifies the text of an inventory, however an editor has saved it.
@@ -91,14 +106,24 @@ fn real(path: &Path) -> Option<String> {
     Some(fs::canonicalize(path).ok()?.to_string_lossy().into_owned())
 }
 
+/// The past runs that can be read, the newest first.
+fn records() -> impl Iterator<Item = Record> {
+    let state = state_dir();
+    apply::list(&state).unwrap_or_default().into_iter().filter_map(move |id| Record::read(&state, &id).ok())
+}
+
+/// The same for the inventory file with this real path.
+fn records_of(path: &str) -> impl Iterator<Item = Record> {
+    records().filter(move |record| {
+        matches!(record.started(), Some(Event::Started { inventory, .. }) if real(inventory).as_deref() == Some(path))
+    })
+}
+
 /// Adds the nodes and the names that the inventory file had in earlier runs.
 fn read_journals(history: &mut LocalHistory) {
-    let (Some(file), state) = (&history.file, state_dir()) else { return };
-    for id in apply::list(&state).unwrap_or_default() {
-        if let Ok(record) = Record::read(&state, &id)
-            && let Some(Event::Started { inventory, cluster, nodes, .. }) = record.started()
-            && real(inventory).as_ref() == Some(&file.path)
-        {
+    let Some(file) = &history.file else { return };
+    for record in records_of(&file.path) {
+        if let Some(Event::Started { cluster, nodes, .. }) = record.started() {
             history.nodes.extend(nodes.iter().cloned());
             history.names.insert(cluster.clone());
             history.removed.extend(record.past_run().list.into_iter().filter_map(|step| match step.what {

@@ -72,10 +72,14 @@ impl Home<'_> {
         self.run(&format!("{PUSH} && skep serve now"));
         self.shows("echo '}' >>inventory/home/Caddyfile; ! skep up", "the last one runs again");
         self.answers(FIRST, "two", "kept");
+        self.shows("skep status", "then `skep up`, before you commit");
         self.run("git checkout inventory/home && skep plan --exit-code");
 
-        self.run("sed -i s/two/wrong/ inventory/home/Caddyfile; skep up && skep stack rollback home");
+        self.run("sed -i s/two/wrong/ inventory/home/Caddyfile; skep up");
+        self.shows("skep status", "git commit -a");
+        self.run("skep stack rollback home");
         self.answers(FIRST, "two", "kept");
+        self.shows("skep status", "then `skep up`, before you commit");
         self.run("git checkout inventory/home && skep plan --exit-code");
     }
 
