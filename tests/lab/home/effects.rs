@@ -40,7 +40,8 @@ impl Home {
             "n2",
             "cd /srv/git; git add -A; git -c user.name=skep -c user.email=skep@example.net commit -qm next",
         );
-        self.skep("serve now").exits(0);
+        let now = self.skep("serve now").exits(0);
+        eprintln!("{}{}", now.stdout, now.stderr);
         self.answers("version", version);
         assert_eq!(self.in_db("cat /version"), version);
     }
