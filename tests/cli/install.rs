@@ -43,16 +43,17 @@ impl Computer {
     }
 
     /// A Linux on x86_64 with only these programs besides the basic ones.
-    fn with(programs: &[&str]) -> Option<Self> {
+    fn with(programs: &[&'static str]) -> Option<Self> {
         let root = tempfile::tempdir().unwrap();
         for folder in ["tools", "tmp", "my home", "served"] {
             fs::create_dir(root.path().join(folder)).unwrap();
         }
-        for program in BASICS.iter().chain(programs) {
-            let Some(path) = find(program) else {
-                crate::support::left_out(program);
+        for &program in BASICS.iter().chain(programs) {
+            let package = if program == "shasum" { "perl" } else { program };
+            if !crate::support::packages::has(package, || find(program).is_some()) {
                 return None;
-            };
+            }
+            let path = find(program).unwrap();
             // macOS chooses the version of a Perl script by the path under which it was started.
             write_program(
                 &root.path().join("tools").join(program),
