@@ -14,6 +14,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("dockers_packages_are_checked_chosen_and_held", dockers_packages),
         ("engines_of_either_source_take_the_place_of_the_other", there_and_back),
+        ("a_purge_of_a_replaced_engine_keeps_the_volumes_and_the_swarm", purged_later),
         ("engines_of_a_swarm_are_replaced_in_turn_even_when_killed", replaced_in_turn),
     ]
 }
@@ -140,6 +141,38 @@ fn there_and_back() {
     follow(&bench, &["up", "--yes"], "docker-ce").exits(0);
     bench.on("n1", "dpkg-query -W docker.io containerd runc && ! dpkg -l docker-ce containerd.io | grep ^.i");
     assert_eq!(id(), before, "swarm, node and data are the same");
+    bench.skep(&["plan", "--exit-code"]).exits(0);
+}
+
+/// skep replaces the engine of n1. The user has replaced that of n2.
+fn purged_later() {
+    let bench = Bench::with_engine("purge", 2);
+    let repository = Repository::serve(&bench);
+    let nodes = [("n1", "manager"), ("n2", "worker")];
+    bench.inventory(&nodes, "");
+    bench.skep(&["up", "--yes"]).exits(0);
+    let state = |node| {
+        bench.on(node, "docker info -f '{{.Swarm.NodeID}}'; cat /var/lib/docker/volumes/db/_data/rows")
+    };
+    let before = ["n1", "n2"].map(|node| {
+        bench.on(node, "docker volume create db; echo row >/var/lib/docker/volumes/db/_data/rows");
+        state(node)
+    });
+    repository.install_by_hand(&bench, "n2", "docker-ce docker-buildx-plugin docker-compose-plugin");
+    bench.skep(&["audit", "--no-ports"]).prints("docker.io would delete all volumes and the swarm");
+
+    bench.inventory(&nodes, &section(&repository, ""));
+    let run = bench.skep(&["up", "--yes", "--replace-engine"]).exits(0);
+    run.prints("so that a purge of docker.io does no harm").never("#!/bin/");
+    for (node, before) in ["n1", "n2"].into_iter().zip(before) {
+        bench.on(
+            node,
+            "dpkg -l docker.io | grep ^rc && DEBIAN_FRONTEND=noninteractive apt-get -qy purge '~c'",
+        );
+        assert_eq!(state(node), before, "{node}");
+        let enabled = bench.on(node, "systemctl is-enabled docker.service docker.socket containerd.service");
+        assert_eq!(enabled, "enabled\n".repeat(3), "{node}");
+    }
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 

@@ -51,6 +51,18 @@ impl Repository {
         let fingerprint = fs::read_to_string(root.join("fingerprint")).unwrap().trim().to_owned();
         Self { url, key: root.join("gpg"), fingerprint }
     }
+
+    /// Adds the repository to a node as Docker's manual says, and installs packages from it.
+    pub(crate) fn install_by_hand(&self, bench: &Bench, node: &str, packages: &str) {
+        bench.copy(&self.key, node, "/etc/apt/keyrings/docker.asc");
+        let script = format!(
+            "set -e; . /etc/os-release; export DEBIAN_FRONTEND=noninteractive
+             echo \"deb [signed-by=/etc/apt/keyrings/docker.asc] {} $VERSION_CODENAME stable\" >/etc/apt/sources.list.d/docker.list
+             apt-get -q update; apt-get -qy --no-install-recommends install {packages}; systemctl start docker",
+            self.url
+        );
+        bench.on(node, &script);
+    }
 }
 
 /// The built repository; kept between runs.

@@ -12,6 +12,7 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 mod apt;
 mod cause;
 pub(super) mod fetching;
+pub mod leftovers;
 mod lock;
 mod names;
 mod needs;
@@ -206,6 +207,7 @@ impl Kind for Packages {
             apt.remove(&remove)?;
         }
         let after = Status::read(host)?;
+        leftovers::remove(&before, &after, host)?;
         verify(change, &after)?;
         let receipt = Receipt::of(change, &before, &after);
         own::note(change, &receipt, host)?;

@@ -2,6 +2,7 @@
 
 pub mod due;
 pub mod engines;
+pub mod leftovers;
 pub mod name_servers;
 pub mod shares;
 pub mod statement;

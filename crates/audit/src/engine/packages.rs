@@ -3,6 +3,7 @@
 use skep_agent::resource::packages::version::{fits, is_older};
 use skep_inventory::model::{EngineSource, NodeName};
 use skep_plan::checks::engines::{fixed_in, way_to_newest};
+use skep_plan::checks::leftovers;
 use skep_plan::plan::package_problem;
 use skep_plan::rules::{distribution, grouped, joined_or};
 
@@ -18,8 +19,14 @@ pub(crate) const PACKAGES: Check = Check {
         (`engine.version`). This check reports what prevents that on a host: packages from the other source, \
         an engine that belongs to no package, no packages from Docker for the host's release or \
         architecture, or an engine that is newer than the wanted version. Each of these is an error, because \
-        `skep up` then does not change the engine. The check reads dpkg's records and os-release.",
-    examine: |case| case.each(|subject| [packages(case, subject)]),
+        `skep up` then does not change the engine. It is a warning if a removed engine has left scripts that \
+        run at `apt purge`: they delete /var/lib/docker, or disable the present engine. The check reads dpkg's \
+        records and os-release.",
+    examine: |case| {
+        case.each(|subject| {
+            [packages(case, subject)].into_iter().chain(leftovers::warning(&subject.node.name, subject.host))
+        })
+    },
 };
 
 fn packages(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Finding {

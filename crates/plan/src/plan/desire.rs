@@ -189,7 +189,7 @@ fn want(
     let settings: Vec<_> = [options].into_iter().chain(part.settings).collect();
     let (before, after) = if traits.engine_present { (Vec::new(), settings) } else { (settings, Vec::new()) };
 
-    let fetching = part.ways.into_iter().chain(before);
+    let fetching = part.leftovers.into_iter().chain(part.ways).chain(before);
     let mut wanted = Vec::from_iter(fetching.map(phase(PhaseName::Packages)));
     let mut packages = packages(inventory, node, traits);
     // All packages are installed at once if no repository has to be set up and no package removed before the engine's.

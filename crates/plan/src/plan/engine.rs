@@ -7,12 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 use skep_agent::facts::Engine;
+use skep_agent::resource::packages::leftovers::LEFTOVERS;
 use skep_agent::resource::packages::version::is_older;
 use skep_agent::resource::repository::{self, KeySource};
 use skep_agent::resource::{Key, Observed, Problem, Resource, dropin, file, hold, member, packages};
 use skep_inventory::model::{EngineSource, Inventory, Node, Proxy, Repository, RepositoryKey};
 
 use super::templates::Texts;
+use crate::checks::leftovers;
 use crate::cluster::{Choices, Host};
 use crate::rules::distribution::{self, DOCKER, DOCKER_ENGINE, VERSIONED};
 
@@ -27,6 +29,8 @@ pub(super) const NOT_UNATTENDED: &str = "/etc/apt/apt.conf.d/51skep-engine";
 pub(super) struct Part {
     /// What apt needs to download any package, such as the proxy.
     pub(super) ways: Vec<Resource>,
+    /// The absence of files that removed packages have left. They go first, because a new package may have the same paths.
+    pub(super) leftovers: Vec<Resource>,
     /// The apt repository of the engine's packages. It is set up before they are installed.
     pub(super) repository: Option<Resource>,
     /// The engine's packages.
@@ -54,7 +58,8 @@ pub(super) fn keys(inventory: &Inventory, texts: &Texts<'_>) -> Vec<Key> {
     ];
     let users = users(inventory).map(|users| users.key());
     let always = always.into_iter().chain(authorities(inventory).map(|resource| resource.key()));
-    always.chain(files.map(|file| file.key())).chain(repository).chain(users).collect()
+    let leftovers = LEFTOVERS.map(|leftover| Key::File(leftover.path.into()));
+    always.chain(files.map(|file| file.key())).chain(leftovers).chain(repository).chain(users).collect()
 }
 
 /// The resources that the engine of this host needs.
@@ -63,7 +68,8 @@ pub(super) fn part(inventory: &Inventory, host: &Host, choices: &Choices, texts:
     let [certificates, restart] = authorities(inventory);
     let (ways, settings) =
         (vec![apt_proxy(proxy, texts), certificates], vec![engine_proxy(proxy, texts), restart]);
-    let mut part = Part { ways, settings, users: users(inventory), ..Part::default() };
+    let leftovers = leftovers::unwanted(host).iter().map(|it| system_file(it.path, String::new())).collect();
+    let mut part = Part { ways, leftovers, settings, users: users(inventory), ..Part::default() };
     part.problem = add_packages(inventory, host, choices, texts, &mut part).err();
     part
 }

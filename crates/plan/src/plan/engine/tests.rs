@@ -475,3 +475,24 @@ fn users_are_put_into_the_group_after_the_engine_has_made_it() {
     let of = |words: &str| titles.iter().position(|title| title.contains(words)).unwrap();
     assert!(of("install docker.io") < of("put pi into the group docker"), "{titles:?}");
 }
+
+#[test]
+fn the_purge_scripts_of_a_replaced_engine_are_removed() {
+    use skep_agent::resource::file;
+    let with_scripts = |installed| {
+        let mut world = host(None, installed);
+        for path in ["/var/lib/docker/nuke-graph-directory.sh", "/var/lib/dpkg/info/docker.io.postrm"] {
+            let text = Some("#!/bin/sh\n".to_owned());
+            let script = file::FileState { text, sha256: String::new(), mode: 0o755, uid: 0, gid: 0 };
+            let observed = Ok(Observed::File(file::Observed::File(script)));
+            world.host_mut("n1").observed.insert(Key::File(path.into()), observed);
+        }
+        engine_titles(&plan(&world))
+    };
+    let removals = [
+        "packages n1: remove /var/lib/docker/nuke-graph-directory.sh",
+        "packages n1: remove /var/lib/dpkg/info/docker.io.postrm",
+    ];
+    assert_eq!(with_scripts(DOCKERS), removals);
+    assert_eq!(with_scripts(DISTROS), [""; 0]);
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use skep_agent::facts::floating;
+use skep_agent::resource::packages::leftovers::{LEFTOVERS, Leftover};
 use skep_agent::resource::{Change, Description, TextChange, own_unit, packages};
 use skep_base::words::{count, list};
 use skep_inventory::model::NodeName;
@@ -43,9 +44,9 @@ impl Row {
             return row;
         }
         let is_users = is_written_by_user(action) || origin.is_some_and(Origin::is_users);
-        // The lines that Armbian's wizard changes are from the image.
-        let is_images = matches!(action, Action::Change(Change::Wizard(_)));
-        let is_shown = |text: &TextChange| is_users || (!is_images && overwrites_others(text, own_texts));
+        // The lines that Armbian's wizard changes are from the image, and those of a leftover from its package.
+        let is_systems = matches!(action, Action::Change(Change::Wizard(_))) || leftover(action).is_some();
+        let is_shown = |text: &TextChange| is_users || (!is_systems && overwrites_others(text, own_texts));
         row.what.text.take_if(|text| !is_shown(text));
         if let Some(title) = short_title(action) {
             row.what.title = title;
@@ -92,8 +93,15 @@ fn short_title(action: &Action) -> Option<String> {
     match action {
         Action::Change(Change::Packages(change)) => counted_packages(change),
         Action::Change(Change::OwnUnit(change)) => new_unit(change),
-        _ => None,
+        _ => leftover(action)
+            .map(|it| format!("remove {}, so that a purge of {} does no harm", it.path, it.package)),
     }
+}
+
+/// The file of a removed package that a step removes.
+fn leftover(action: &Action) -> Option<&'static Leftover> {
+    let Action::Change(Change::File(change)) = action else { return None };
+    LEFTOVERS.iter().find(|leftover| change.after.is_none() && change.path.as_os_str() == leftover.path)
 }
 
 /// Packages that are removed are always named, and so is the engine.
