@@ -6,15 +6,19 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
-use super::repository::{Repository, VERSIONS};
+use super::repository::{Repository, VERSION_29, VERSIONS};
 use super::support::{Bench, Test};
 use crate::advice::follow;
+use crate::traits::UBUNTUS_ENGINE;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("dockers_packages_are_checked_chosen_and_held", dockers_packages),
         ("engines_of_either_source_take_the_place_of_the_other", there_and_back),
         ("a_purge_of_a_replaced_engine_keeps_the_volumes_and_the_swarm", purged_later),
+        ("ubuntus_engine_is_replaced_although_it_leaves_its_socket", replaced_on_ubuntu),
+        ("a_new_engine_gets_the_containerd_that_it_needs", newer_containerd),
+        ("the_options_of_a_log_driver_go_and_come_back_with_it", other_log_driver),
         ("engines_of_a_swarm_are_replaced_in_turn_even_when_killed", replaced_in_turn),
     ]
 }
@@ -174,6 +178,46 @@ fn purged_later() {
         assert_eq!(enabled, "enabled\n".repeat(3), "{node}");
     }
     bench.skep(&["plan", "--exit-code"]).exits(0);
+}
+
+fn replaced_on_ubuntu() {
+    let bench = Bench::with_engine("socket", 1);
+    let repository = Repository::serve(&bench);
+    UBUNTUS_ENGINE.give(&bench, "n1");
+    bench.inventory(&[("n1", "manager")], "");
+    bench.skep(&["up", "--yes"]).exits(0);
+    bench.inventory(&[("n1", "manager")], &section(&repository, ""));
+    bench.skep(&["up", "--yes", "--replace-engine"]).exits(0);
+    assert_eq!(availability(&bench, "n1", "n1"), "active map[skep.node:n1]");
+    bench.skep(&["plan", "--exit-code"]).exits(0);
+}
+
+fn newer_containerd() {
+    let bench = Bench::bare("containerd", 1);
+    let repository = Repository::serve(&bench);
+    bench.inventory(&[("n1", "manager")], &section(&repository, "  version: '28.*'\n"));
+    bench.skep(&["up", "--yes"]).exits(0);
+    assert!(version(&bench, "n1", "containerd.io").starts_with("1.7"));
+    repository.publish_29();
+    bench.inventory(&[("n1", "manager")], &section(&repository, "  version: '29.*'\n"));
+    bench.skep(&["up", "--yes"]).exits(0);
+    assert_eq!(version(&bench, "n1", "docker-ce"), VERSION_29);
+    assert!(version(&bench, "n1", "containerd.io").starts_with("2.1.5"));
+    bench.on("n1", "apt-mark showhold | grep -x containerd.io");
+    bench.skep(&["plan", "--exit-code"]).exits(0);
+}
+
+fn other_log_driver() {
+    let bench = Bench::with_engine("logs", 1);
+    let own = r#"{"log-driver":"journald","log-opts":{"tag":"{{.Name}}"}}"#;
+    bench.on("n1", &format!("echo '{own}' >/etc/docker/daemon.json; systemctl restart docker"));
+    for (options, driver) in [("engine: {options: {log-driver: local}}\n", "local"), ("", "journald")] {
+        bench.inventory(&[("n1", "manager")], options);
+        bench.skep(&["up", "--yes"]).exits(0).prints("\"tag\"");
+        assert_eq!(bench.on("n1", "docker info -f '{{.LoggingDriver}}'").trim(), driver);
+        bench.skep(&["plan", "--exit-code"]).exits(0);
+    }
+    assert_eq!(bench.on("n1", "tr -d ' \n' </etc/docker/daemon.json"), own);
 }
 
 /// A key that is not the one wanted is refused, and nothing is left of it.

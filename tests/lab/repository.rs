@@ -7,7 +7,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread;
 
 use sha2::{Digest, Sha256};
@@ -20,8 +21,14 @@ use crate::support::sh;
 /// The versions that the repository offers, the newest last.
 pub(crate) const VERSIONS: [&str; 2] = ["5:28.4.0-1~debian.13~trixie", "5:28.5.2-1~debian.13~trixie"];
 
+/// The version that [`Repository::publish_29`] adds. Like the real one, it needs a newer containerd.
+pub(crate) const VERSION_29: &str = "5:29.6.0-1~debian.13~trixie";
+
+/// The folder with the files that the repository has after that.
+const LATER: &str = "later";
+
 /// Counts up when what is built below changes, so that an old repository is not taken for a new one.
-const RECIPE: u32 = 5;
+const RECIPE: u32 = 6;
 
 /// The served repository.
 pub(crate) struct Repository {
@@ -31,6 +38,7 @@ pub(crate) struct Repository {
     pub(crate) key: PathBuf,
     /// That key's fingerprint.
     pub(crate) fingerprint: String,
+    has_29: Arc<AtomicBool>,
 }
 
 impl Repository {
@@ -41,15 +49,21 @@ impl Repository {
             bench.on("n1", "ip -4 route show default").split_whitespace().nth(2).unwrap().to_owned();
         let listener = TcpListener::bind((gateway.as_str(), 0)).unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let served = root.clone();
+        let has_29 = Arc::new(AtomicBool::new(false));
+        let (served, is_later) = (root.clone(), Arc::clone(&has_29));
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let root = served.clone();
+                let root = if is_later.load(Ordering::Relaxed) { served.join(LATER) } else { served.clone() };
                 thread::spawn(move || answer_all(&stream, &root));
             }
         });
         let fingerprint = fs::read_to_string(root.join("fingerprint")).unwrap().trim().to_owned();
-        Self { url, key: root.join("gpg"), fingerprint }
+        Self { url, key: root.join("gpg"), fingerprint, has_29 }
+    }
+
+    /// From now on, also offers [`VERSION_29`] and its containerd.
+    pub(crate) fn publish_29(&self) {
+        self.has_29.store(true, Ordering::Relaxed);
     }
 
     /// Adds the repository to a node as Docker's manual says, and installs packages from it.
@@ -97,7 +111,7 @@ fn build(root: &Path, release: &str) {
     unpack(work.path(), release);
     fs::create_dir(root.join("pool")).unwrap();
     for version in VERSIONS {
-        engine(work.path(), version, root);
+        engine(work.path(), version, "1.7.27", root);
     }
     let runtime = "Conflicts: containerd, runc\nReplaces: containerd, runc\nProvides: containerd, runc\nDepends: libc6, libseccomp2\n";
     pack(work.path(), "containerd", "containerd.io", "1.7.28-1~debian.13~trixie", runtime, root);
@@ -108,8 +122,13 @@ fn build(root: &Path, release: &str) {
         fs::create_dir(work.path().join(plugin).join("DEBIAN")).unwrap();
         pack(work.path(), plugin, plugin, "0.29.1-1~debian.13~trixie", "", root);
     }
+    let later = root.join(LATER);
+    sh(&format!("mkdir {LATER}; cp -al pool {LATER}/"), root);
+    engine(work.path(), VERSION_29, "2.1.5", &later);
+    pack(work.path(), "containerd", "containerd.io", "2.1.5-1~debian.13~trixie", runtime, &later);
     drop(work);
     index(root, release);
+    index(&later, release);
     sign(root, release);
     sh("tar -cf all.tar pool dists gpg", root);
 }
@@ -127,6 +146,9 @@ fn unpack(work: &Path, release: &str) {
          rm engine/DEBIAN/md5sums containerd/DEBIAN/md5sums
          # The distribution's own past is none of these packages'.
          sed -i /dpkg-maintscript-helper/d engine/DEBIAN/p*
+         # Docker's packages stop and disable their units like Debian's, but never delete the data.
+         rm engine/usr/share/docker.io/contrib/nuke-graph-directory.sh
+         sed -i s/nuke-graph-directory/nothing/ engine/DEBIAN/p*
          cp -a runc/usr containerd/
          mkdir -p client/usr/bin client/DEBIAN
          if [ -f docker-cli_*.deb ]; then dpkg-deb -x docker-cli_*.deb client; else mv engine/usr/bin/docker client/usr/bin/; fi",
@@ -134,10 +156,10 @@ fn unpack(work: &Path, release: &str) {
     );
 }
 
-fn engine(work: &Path, version: &str, root: &Path) {
+fn engine(work: &Path, version: &str, least_containerd: &str, root: &Path) {
     let libraries = sh("dpkg-deb -f docker.io_*.deb Depends | tr , '\\n' | grep '^ *lib' | tr '\\n' ,", work);
     let engine = format!(
-        "Pre-Depends: init-system-helpers\nDepends: {libraries} adduser, iptables, tini, containerd.io, docker-ce-cli\n\
+        "Pre-Depends: init-system-helpers\nDepends: {libraries} adduser, iptables, tini, containerd.io (>= {least_containerd}), docker-ce-cli\n\
          Conflicts: docker.io\nReplaces: docker.io\n"
     );
     pack(work, "engine", "docker-ce", version, &engine, root);
@@ -197,16 +219,17 @@ fn index(root: &Path, release: &str) {
 }
 
 fn sign(root: &Path, release: &str) {
-    let release = root.join("dists").join(release);
     sh(
         &format!(
             "export GNUPGHOME=$(mktemp -d)
              gpg --batch --quiet --passphrase '' --quick-gen-key 'skep test repository' rsa2048 sign never
              gpg --batch --armor --export >gpg
              gpg --batch --with-colons --list-keys | awk -F: '/^fpr/ {{ print $10; exit }}' >fingerprint
-             gpg --batch --quiet --clearsign -o {0}/InRelease {0}/Release
-             gpgconf --kill all; rm -r $GNUPGHOME",
-            release.display()
+             for dist in dists/{release} {LATER}/dists/{release}; do
+                 gpg --batch --quiet --clearsign -o $dist/InRelease $dist/Release
+             done
+             cp gpg {LATER}/
+             gpgconf --kill all; rm -r $GNUPGHOME"
         ),
         root,
     );

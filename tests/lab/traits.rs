@@ -76,6 +76,12 @@ pub(crate) const SUDO_RS: Trait = Trait {
     ..NOTHING
 };
 
+/// Ubuntu's `docker.io`, which does not stop its socket when it is removed.
+pub(crate) const UBUNTUS_ENGINE: Trait = Trait {
+    after: r#"cd /var/lib/dpkg/info; grep -q "stop .*'docker.socket'" docker.io.prerm; sed -i "s/'docker.socket'//" docker.io.prerm"#,
+    ..NOTHING
+};
+
 impl Trait {
     pub(crate) fn give(&self, bench: &Bench, node: &str) {
         let Self { before, packages, after, .. } = self;

@@ -18,6 +18,10 @@ const SYSTEMCTL_LIMIT: Duration = Duration::from_secs(110);
 /// How long the journal may take to write what it has received.
 const SYNC: Duration = Duration::from_secs(10);
 
+/// What an engine logs if its socket is "active", but closed. Ubuntu's `docker.io` leaves it so when it is removed
+/// (moby/moby#41792).
+const NO_SOCKET: &str = "no sockets found via socket activation";
+
 /// Properties of a unit by name.
 pub(crate) type Properties = BTreeMap<String, String>;
 
@@ -97,6 +101,17 @@ fn change_links(host: &Host, unit: &str, enabled: bool, options: &[&str]) -> Res
 
 /// Starts, restarts or stops a unit, and waits until that is done. `verb` is `start`, `restart` or `stop`.
 pub(crate) fn turn(host: &Host, verb: &str, unit: &str) -> Result<(), Fault> {
+    match turn_once(host, verb, unit) {
+        Err(fault) if fault.cause.contains(NO_SOCKET) => {
+            // The unit's next start opens the socket again.
+            turn_once(host, "stop", &unit.replace(".service", ".socket"))?;
+            turn_once(host, verb, unit)
+        }
+        result => result,
+    }
+}
+
+fn turn_once(host: &Host, verb: &str, unit: &str) -> Result<(), Fault> {
     if verb == "stop" && property(host, unit, "LoadState")? == "not-found" {
         return Ok(());
     }

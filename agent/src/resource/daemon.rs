@@ -10,6 +10,7 @@ use crate::host::{Fault, Host, processes};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 pub(super) mod engine;
+mod log_options;
 mod merge;
 pub mod relocation;
 pub mod swarm;
@@ -79,6 +80,15 @@ impl Observed {
         let unwanted = written::unwanted(&self.written, &self.options().unwrap_or_default(), wanted);
         Self { text: merge::take_back(self.text.clone(), &unwanted), ..self.clone() }
     }
+
+    /// The file's text with the `wanted` options.
+    fn text_with(&self, wanted: &Map<String, Value>) -> Result<Option<String>, Problem> {
+        let kept = self.without_unwanted(wanted).text;
+        let merged = merge::merge(kept.as_deref(), wanted).map_err(|error| unreadable(&error))?;
+        let outdated = log_options::outdated(&self.options()?, &options(&merged)?, wanted);
+        let removals = outdated.into_iter().map(|name| (vec![log_options::OPTIONS.to_owned(), name], None));
+        Ok(merge::set_all(merged, removals.collect()))
+    }
 }
 
 impl Kind for Daemon {
@@ -101,8 +111,8 @@ impl Kind for Daemon {
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
-        let (before, kept) = (observed.text.clone(), observed.without_unwanted(&desired.options).text);
-        let after = merge::merge(kept.as_deref(), &desired.options).map_err(|error| unreadable(&error))?;
+        let before = observed.text.clone();
+        let after = observed.text_with(&desired.options)?;
         check(&options(&after)?, &desired.options)?;
         let relocation = match &desired.data {
             Some(data) => Relocation::between(&options(&before)?, &options(&after)?, data, desired.in_swarm)?,

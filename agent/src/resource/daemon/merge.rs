@@ -28,29 +28,41 @@ pub(super) fn merge(
     Ok(Some(if after == before { text.to_owned() } else { render(&after, indent(text)) }))
 }
 
-/// Gives these options the values that they had before. Objects that become empty go too.
+/// Gives these options the values that they had before.
 pub(super) fn take_back(text: Option<String>, options: &[&Written]) -> Option<String> {
-    let read =
-        text.as_deref().filter(|_| !options.is_empty()).map(|text| text.trim_start_matches('\u{feff}'));
-    let Some((Ok(Object(mut entries)), indent)) = read.map(|text| (serde_json::from_str(text), indent(text)))
-    else {
-        return text;
-    };
-    options.iter().for_each(|option| set(&mut entries, &option.keys, option.before.as_ref()));
-    Some(render(&entries, indent))
+    set_all(text, options.iter().map(|option| (option.keys.clone(), option.before.clone())).collect())
 }
 
-fn set(entries: &mut Vec<(String, OrderedJson)>, keys: &[String], value: Option<&Value>) {
-    entries.retain_mut(|(name, node)| match (keys.split_first(), node) {
-        (Some((key, [])), node) if key == name => {
-            value.inspect(|value| *node = OrderedJson::Value((*value).clone())).is_some()
-        }
-        (Some((key, rest)), OrderedJson::Object(Object(inner))) if key == name => {
-            set(inner, rest, value);
-            !inner.is_empty()
-        }
-        _ => true,
+/// Sets the options with these keys, or removes those without a value. Objects that become empty go too.
+pub(super) fn set_all(text: Option<String>, values: Vec<(Vec<String>, Option<Value>)>) -> Option<String> {
+    if values.is_empty() {
+        return text;
+    }
+    let plain = text.as_deref()?.trim_start_matches('\u{feff}');
+    let Ok(Object(mut entries)) = serde_json::from_str(plain) else { return text };
+    for (keys, value) in values {
+        set(&mut entries, &keys, value);
+    }
+    Some(render(&entries, indent(plain)))
+}
+
+fn set(entries: &mut Vec<(String, OrderedJson)>, keys: &[String], value: Option<Value>) {
+    let Some((key, rest)) = keys.split_first() else { return };
+    let place = entries.iter().position(|(name, _)| name == key).unwrap_or_else(|| {
+        entries.push((key.clone(), OrderedJson::Object(Object(Vec::new()))));
+        entries.len() - 1
     });
+    match (&mut entries[place].1, value) {
+        (node, Some(value)) if rest.is_empty() => *node = OrderedJson::Value(value),
+        (_, None) if rest.is_empty() => drop(entries.remove(place)),
+        (OrderedJson::Object(Object(inner)), value) => {
+            set(inner, rest, value);
+            if inner.is_empty() {
+                entries.remove(place);
+            }
+        }
+        (OrderedJson::Value(_), _) => {}
+    }
 }
 
 /// The options in the text. There are none if the text is empty.

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::log_options;
 use crate::host::{Fault, Host, text};
 
 const NOTE: &str = "/var/lib/skep/engine-options.json";
@@ -14,7 +15,7 @@ pub struct Written {
     pub keys: Vec<String>,
     /// Its value before. None if it was not set.
     pub before: Option<Value>,
-    /// The value that skep has written.
+    /// The value that skep has written. Null for an option of the earlier log driver, which skep has removed.
     pub value: Value,
 }
 
@@ -38,11 +39,37 @@ pub(super) fn note(
 fn noted(old: Vec<Written>, before: &Map<String, Value>, after: &Map<String, Value>) -> Vec<Written> {
     let written = |(keys, value): (Vec<String>, &Value)| {
         let found = get(before, &keys);
-        let own = old.iter().find(|own| own.keys == keys && Some(&own.value) == found);
+        let own = old.iter().find(|own| own.keys == keys && own.value == *found.unwrap_or(&Value::Null));
         let before = own.map_or(found.cloned(), |own| own.before.clone());
         (before.as_ref() != Some(value)).then(|| Written { keys, before, value: value.clone() })
     };
-    leaves(after).into_iter().filter_map(written).collect()
+    let mut all = Vec::from_iter(leaves(after).into_iter().filter_map(written));
+    if all.iter().any(Written::is_log_driver) {
+        all.extend(removed_log_options(&old, before, after));
+    }
+    all
+}
+
+/// The user's log options that the file lacks after a change. They come back together with their driver.
+fn removed_log_options(
+    old: &[Written],
+    before: &Map<String, Value>,
+    after: &Map<String, Value>,
+) -> Vec<Written> {
+    let mut removed = Vec::from_iter(old.iter().filter(|it| it.value.is_null()).cloned());
+    for (keys, value) in leaves(before) {
+        if keys[0] == log_options::OPTIONS && old.iter().all(|own| own.keys != keys) {
+            removed.push(Written { keys, before: Some(value.clone()), value: Value::Null });
+        }
+    }
+    removed.retain(|it| get(after, &it.keys).is_none());
+    removed
+}
+
+impl Written {
+    fn is_log_driver(&self) -> bool {
+        self.keys == [log_options::DRIVER]
+    }
 }
 
 /// The options to take back: `wanted` lacks them, and the file still has the value of skep.
@@ -51,9 +78,14 @@ pub fn unwanted<'w>(
     file: &Map<String, Value>,
     wanted: &Map<String, Value>,
 ) -> Vec<&'w Written> {
-    all.iter()
-        .filter(|it| get(wanted, &it.keys).is_none() && get(file, &it.keys) == Some(&it.value))
-        .collect()
+    let is_unwanted = |it: &&Written| {
+        get(wanted, &it.keys).is_none() && *get(file, &it.keys).unwrap_or(&Value::Null) == it.value
+    };
+    let mut unwanted = Vec::from_iter(all.iter().filter(is_unwanted));
+    if !unwanted.iter().any(|it| it.is_log_driver()) {
+        unwanted.retain(|it| !it.value.is_null());
+    }
+    unwanted
 }
 
 fn get<'v>(options: &'v Map<String, Value>, keys: &[String]) -> Option<&'v Value> {
@@ -75,14 +107,15 @@ fn leaves(options: &Map<String, Value>) -> Vec<(Vec<String>, &Value)> {
 mod tests {
     use serde_json::json;
 
-    use super::super::merge;
+    use super::super::{Observed, merge};
     use super::*;
 
     /// The file and the note after a run with these options.
     fn up((file, note): (Value, Vec<Written>), wanted: Value) -> (Value, Vec<Written>) {
         let (before, wanted) = (file.as_object().unwrap(), wanted.as_object().unwrap());
-        let text = merge::take_back(Some(file.to_string()), &unwanted(&note, before, wanted));
-        let after = merge::parse(&merge::merge(text.as_deref(), wanted).unwrap().unwrap()).unwrap();
+        let observed =
+            Observed { text: Some(file.to_string()), running: false, stale: false, written: note.clone() };
+        let after = merge::parse(&observed.text_with(wanted).unwrap().unwrap()).unwrap();
         (after.clone().into(), noted(note, before, &after))
     }
 
@@ -97,5 +130,23 @@ mod tests {
         by_hand["log-opts"]["max-size"] = "5m".into();
         let (file, _) = up((by_hand, note), json!({"mtu": 1300}));
         assert_eq!(file, json!({"debug": true, "mtu": 1300, "log-opts": {"tag": "x", "max-size": "5m"}}));
+    }
+
+    #[test]
+    fn the_options_of_a_log_driver_go_and_come_back_with_it() {
+        let own = json!({"log-driver": "journald", "log-opts": {"tag": "x"}});
+        let local = up((own.clone(), vec![]), json!({"log-driver": "local"}));
+        assert_eq!(local.0, json!({"log-driver": "local"}));
+        assert_eq!(up(local.clone(), json!({"log-driver": "local"})), local);
+        assert_eq!(up(local, json!({})), (own, vec![]));
+    }
+
+    #[test]
+    fn log_options_that_the_new_driver_takes_stay() {
+        let own = json!({"log-opts": {"max-size": "1m", "mode": "non-blocking", "tag": "x"}});
+        let options = |driver| up((own.clone(), vec![]), json!({"log-driver": driver})).0["log-opts"].clone();
+        assert_eq!(options("local"), json!({"max-size": "1m", "mode": "non-blocking"}));
+        assert_eq!(options("journald"), json!({"mode": "non-blocking", "tag": "x"}));
+        assert_eq!(options("json-file"), own["log-opts"]);
     }
 }

@@ -49,6 +49,12 @@ const INSTALL_PACKAGES: &[&str] = &["install", "--no-install-recommends"];
 /// Forbids apt to remove packages. skep must not remove what others installed, least of all another engine.
 const KEEP_OTHERS: &str = "--no-remove";
 
+/// Lets apt change held packages, also as dependencies. [`Apt::dry_run`] protects those that are not the engine's.
+const CHANGE_HELD: &[&str] = &["--allow-change-held-packages", "--ignore-hold"];
+
+/// The packages with containerd and runc. A new engine may need newer ones, and skep holds them together with it.
+const RUNTIMES: [&str; 3] = ["containerd.io", "containerd", "runc"];
+
 /// What apt prints if [`KEEP_OTHERS`] stops an installation.
 const REMOVE_REFUSED: &str = "remove is disabled";
 
@@ -144,7 +150,10 @@ impl Apt<'_> {
             let cause = format!("{} would have to be removed too", list(&others));
             return Err(Fault::new(what, cause).help(first_run("apt-get remove", &others)));
         }
-        let ours: BTreeSet<String> = change.install.union(&change.remove).cloned().collect();
+        let mut ours: BTreeSet<String> = change.install.union(&change.remove).cloned().collect();
+        if change.install.contains("docker-ce") || change.install.contains("docker.io") {
+            ours.extend(RUNTIMES.map(str::to_owned));
+        }
         let held = Status::read(self.host)?.held;
         let changed = installations(&result.stdout);
         let others: BTreeSet<String> =
@@ -362,7 +371,7 @@ impl Change {
         };
         let keep = self.remove.is_empty().then_some(KEEP_OTHERS);
         let downgrade = self.downgrade.then_some("--allow-downgrades");
-        let held = self.change_held.then_some("--allow-change-held-packages");
+        let held = if self.change_held { CHANGE_HELD } else { &[] }.iter().copied();
         let options = INSTALL_PACKAGES.iter().copied().chain(keep).chain(downgrade).chain(held).chain(["--"]);
         let removed = self.remove.iter().map(|name| format!("{name}-"));
         options.map(str::to_owned).chain(wanted.iter().map(exact)).chain(removed).collect()
