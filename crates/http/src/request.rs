@@ -24,7 +24,7 @@ const MAX_BODY: usize = 4 << 20;
 /// How long after its last request a connection is used again. Routers forget idle connections without a word.
 const IDLE: Duration = Duration::from_secs(15);
 
-type Failure = Box<dyn Error + Send + Sync>;
+pub(super) type Failure = Box<dyn Error + Send + Sync>;
 
 /// What all requests of this process have in common.
 static NETWORK: Mutex<Network> =
@@ -142,13 +142,29 @@ pub(super) async fn within<T>(
     }
 }
 
-/// The innermost cause of an error. The outer ones have the URL, which may be a secret.
-pub fn explain(error: &(dyn Error + 'static)) -> FetchError {
-    let chain = std::iter::successors(Some(error), |error| match error.downcast_ref::<io::Error>() {
+/// An error and its causes, from the outside in.
+fn causes<'e>(error: &'e (dyn Error + 'static)) -> impl Iterator<Item = &'e (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |error| match error.downcast_ref::<io::Error>() {
         Some(error) => error.get_ref().map(|inner| inner as _),
         None => (*error).source(),
-    });
-    let chain: Vec<_> = chain.collect();
+    })
+}
+
+/// Whether the server has closed the connection without an answer.
+pub(super) fn is_hang_up(error: &(dyn Error + 'static)) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+    causes(error).any(|cause| {
+        if let Some(error) = cause.downcast_ref::<hyper::Error>() {
+            return error.is_incomplete_message() || error.is_canceled() || error.is_closed();
+        }
+        let kind = cause.downcast_ref::<io::Error>().map(io::Error::kind);
+        matches!(kind, Some(BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof))
+    })
+}
+
+/// The innermost cause of an error. The outer ones have the URL, which may be a secret.
+pub fn explain(error: &(dyn Error + 'static)) -> FetchError {
+    let chain: Vec<_> = causes(error).collect();
     let last = chain[chain.len() - 1];
     if let Some(error) = last.downcast_ref::<rustls::Error>() {
         let (cause, facts) = tls::explain(error);

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use skep_agent::host::locked;
 use skep_base::fetch::{Cause, FetchError};
 
-use super::request::{self, Body, Route};
+use super::request::{self, Body, Failure, Route};
 use super::{Trust, header, origin};
 
 /// How long a server that was silent is not tried again. Otherwise each file would wait for it.
@@ -37,7 +37,7 @@ pub(super) async fn send(
     loop {
         let (route, begun) =
             (Route { trust: trust.clone(), is_direct: false, is_kept: true }, Instant::now());
-        let answer = request::within(limit, url, request::begin(route, url, request(), body.into())).await;
+        let answer = request::within(limit, url, begin(route, url, &request, body)).await;
         let answer = answer.inspect_err(|_| {
             locked(&SILENT).extend((begun.elapsed() >= limit).then(|| (server.clone(), Instant::now())));
         })?;
@@ -49,6 +49,20 @@ pub(super) async fn send(
             None => return Ok(answer),
         }
     }
+}
+
+/// A server may close a kept connection at the moment at which it is used again. Then a new connection gets the request.
+async fn begin(
+    route: Route,
+    url: &Uri,
+    request: impl Fn() -> Builder,
+    body: &str,
+) -> Result<Response<Body>, Failure> {
+    match request::begin(route.clone(), url, request(), body.into()).await {
+        Err(error) if request::is_hang_up(&*error) => {}
+        answer => return answer,
+    }
+    request::begin(Route { is_kept: false, ..route }, url, request(), body.into()).await
 }
 
 /// After how long the server wants to be asked again: at least a second.
@@ -67,7 +81,32 @@ pub fn retry_after<B>(answer: &Response<B>, now: Timestamp) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::{TcpListener, TcpStream};
+
     use super::*;
+
+    fn read_request(stream: &TcpStream) {
+        BufReader::new(stream).lines().find(|line| line.as_ref().unwrap().is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_request_is_repeated_once_if_the_server_hangs_up() {
+        for (hang_ups, is_answered) in [(1, true), (2, false)] {
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
+            std::thread::spawn(move || {
+                for (count, mut stream) in listener.incoming().flatten().enumerate() {
+                    read_request(&stream);
+                    if count >= hang_ups {
+                        return write!(stream, "HTTP/1.1 200 OK\r\n\r\n").unwrap();
+                    }
+                }
+            });
+            let answer = send(Duration::from_secs(60), &Trust::default(), &url, Builder::new, "").await;
+            assert_eq!(answer.is_ok(), is_answered, "{hang_ups}");
+        }
+    }
 
     #[test]
     fn a_wait_is_a_number_or_a_date() {
