@@ -14,6 +14,7 @@ mod audit_network;
 mod audit_nfs;
 mod bare;
 mod boot;
+mod by_hand;
 mod checker;
 mod clones;
 mod data;
@@ -125,6 +126,7 @@ fn main() -> ExitCode {
         leaving::trials(),
         limit::trials(),
         odd_managers::trials(),
+        by_hand::trials(),
         engine::trials(),
         rescue::trials(),
         survive::trials(),

@@ -1,5 +1,6 @@
 //! Members of a swarm, as managers report them.
 
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
@@ -86,7 +87,7 @@ impl From<Value> for Member {
             role: MemberRole::read(text(&json["Spec"]["Role"])),
             availability: Availability::read(text(&json["Spec"]["Availability"])),
             state: MemberState::read(text(&json["Status"]["State"])),
-            address: owned(&json["Status"]["Addr"]),
+            address: Self::real_address(text(&json["Status"]["Addr"]), text(&manager["Addr"])),
             labels: json["Spec"]["Labels"].clone(),
             manager: manager.is_object().then(|| ManagerStatus {
                 address: owned(&manager["Addr"]),
@@ -191,7 +192,17 @@ impl Member {
         self.availability == Availability::Active && !self.is_down()
     }
 
-    /// Its IP address as the managers see it. Managers sometimes report `0.0.0.0` as their own.
+    /// The IP address of a member, from the one that the managers see and from its `IP:port` as a manager. A leader that has
+    /// joined without `--advertise-addr` sees itself at `0.0.0.0` (moby/moby#35437).
+    pub fn real_address(seen: &str, as_manager: &str) -> String {
+        let is_placeholder = seen.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified() || ip.is_loopback());
+        match as_manager.parse::<SocketAddr>() {
+            Ok(advertised) if is_placeholder => advertised.ip().to_string(),
+            _ => seen.to_owned(),
+        }
+    }
+
+    /// Its IP address as the managers see it.
     pub fn address(&self) -> &str {
         &self.address
     }
@@ -288,5 +299,20 @@ impl Member {
             "Status": {"State": "ready"},
             "Description": {"Hostname": name, "Platform": self.platform().0},
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_that_sees_itself_at_no_address_has_the_advertised_one() {
+        for (seen, real) in
+            [("0.0.0.0", "192.168.2.2"), ("127.0.0.1", "192.168.2.2"), ("10.0.0.2", "10.0.0.2")]
+        {
+            let leader = json!({"Status": {"Addr": seen}, "ManagerStatus": {"Addr": "192.168.2.2:2377"}});
+            assert_eq!(Member::from(leader).address(), real);
+        }
     }
 }

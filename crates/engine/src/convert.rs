@@ -3,6 +3,7 @@
 use bollard::models::{LocalNodeState, Node, ObjectVersion};
 use skep_agent::facts::engine::Trust;
 use skep_agent::facts::{SwarmNode, SwarmState};
+use skep_docker::Member;
 
 use super::Error;
 
@@ -23,13 +24,14 @@ pub(super) fn node(node: Node) -> SwarmNode {
     let description = node.description.unwrap_or_default();
     let engine = description.engine.unwrap_or_default();
     let manager = node.manager_status;
+    let as_manager = manager.as_ref().and_then(|manager| manager.addr.as_deref());
     SwarmNode {
         id: node.id.unwrap_or_default(),
         hostname: description.hostname.unwrap_or_default(),
         role: spec.role.map(|role| role.to_string()).unwrap_or_default(),
         availability: spec.availability.map(|availability| availability.to_string()).unwrap_or_default(),
         state: status.state.map(|state| state.to_string()).unwrap_or_default(),
-        addr: status.addr.unwrap_or_default(),
+        addr: Member::real_address(&status.addr.unwrap_or_default(), as_manager.unwrap_or_default()),
         leader: manager.as_ref().and_then(|manager| manager.leader).unwrap_or_default(),
         reachability: manager.map(|manager| manager.reachability.unwrap_or_default().to_string()),
         labels: spec.labels.unwrap_or_default().into_iter().collect(),

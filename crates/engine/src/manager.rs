@@ -8,7 +8,7 @@ use bollard::query_parameters::{
 };
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::Role;
-use skep_plan::cluster::membership::{is_manager, is_reachable, is_ready};
+use skep_plan::cluster::membership::{can_vote, is_manager, is_reachable, is_ready};
 use skep_plan::cluster::quorum::{Managers, Shift};
 use skep_plan::cluster::{SWARM_LABEL, TASK_HISTORY_LABEL};
 
@@ -105,7 +105,7 @@ impl Engine {
         let Some(record) = nodes.iter().find(|node| node.id == node_id && is_manager(node)) else {
             return Ok(Role::Worker);
         };
-        if managers.after(Shift::loss(is_reachable(record))).is_none() {
+        if managers.after(Shift::loss(can_vote(record, &nodes))).is_none() {
             return Err(Error::Quorum { managers });
         }
         self.update_node("demote the node", node_id, demoted).await?;

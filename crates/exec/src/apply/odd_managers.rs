@@ -6,7 +6,7 @@ use skep_agent::facts::SwarmNode;
 use skep_agent::host::Fault;
 use skep_base::words::even_managers;
 use skep_inventory::model::{NodeName, Role};
-use skep_plan::cluster::membership::{is_manager, is_reachable};
+use skep_plan::cluster::membership::{can_vote, is_manager};
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::{Plan, Step};
 
@@ -53,7 +53,7 @@ fn change_of_count(action: &SwarmAction, members: &[SwarmNode]) -> isize {
             isize::from(*role == Role::Manager) - isize::from(manager(node_id).is_some())
         }
         Demote { .. } | Leave { role: Role::Manager, .. } => -1,
-        Remove { node_id, .. } if manager(node_id).is_some_and(is_reachable) => -1,
+        Remove { node_id, .. } if manager(node_id).is_some_and(|record| can_vote(record, members)) => -1,
         _ => 0,
     }
 }

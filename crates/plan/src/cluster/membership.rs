@@ -307,8 +307,7 @@ impl Membership {
     /// gone.
     pub fn answers(&self, record: &SwarmNode) -> bool {
         let is_mute = |name| matches!(self.standing(name), NodeStanding::Unknown(unknown) if *unknown != Unknown::Unreachable);
-        is_manager(record)
-            && is_reachable(record)
+        can_vote(record, self.records().as_slice())
             && !self.is_ghost(record)
             && !self.name_of(record).is_some_and(is_mute)
     }
@@ -414,6 +413,13 @@ pub fn kept(node: &SwarmNode) -> (BTreeMap<String, String>, String) {
 /// Whether a manager answers, as the other managers see it.
 pub fn is_reachable(node: &SwarmNode) -> bool {
     node.reachability.as_deref() == Some("reachable")
+}
+
+/// Whether a member votes, according to the records alone. Docker calls the old record of a manager reachable if the host has
+/// joined again, because the new manager answers at its address (moby/moby#34722).
+pub fn can_vote(node: &SwarmNode, records: &[SwarmNode]) -> bool {
+    let is_successor = |other: &SwarmNode| is_manager(other) && is_ready(other) && other.addr == node.addr;
+    is_reachable(node) && (is_ready(node) || !records.iter().any(is_successor))
 }
 
 /// Sorts members that give up their role or leave: workers, then managers that do not answer, because they only raise the

@@ -8,7 +8,7 @@ use skep_agent::facts::SwarmNode;
 use skep_base::words::even_managers;
 use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
-use crate::cluster::membership::{is_manager, is_reachable};
+use crate::cluster::membership::{can_vote, is_manager};
 use crate::cluster::{Finding, Standing};
 
 /// The highest useful number of managers. More of them slow the raft store down and make nothing safer.
@@ -75,7 +75,7 @@ impl Managers {
         let managers = || records.iter().filter(|record| is_manager(record));
         Self {
             total: managers().count(),
-            reachable: managers().filter(|record| is_reachable(record)).count(),
+            reachable: managers().filter(|record| can_vote(record, records)).count(),
         }
     }
 

@@ -8,7 +8,7 @@ use skep_agent::resource::Change;
 use skep_inventory::model::{NodeName, Role};
 
 use super::draft::Draft;
-use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_ready};
+use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, is_ready};
 use crate::cluster::quorum::{Managers, can_lose, quorum};
 use crate::cluster::{AVAILABILITY_LABEL, ClusterView, Finding, Severity};
 use crate::plan::swarm::SwarmAction;
@@ -206,6 +206,11 @@ fn costs_quorum(node: &NodeName, membership: &Membership, not: &str) -> Option<F
         let message = format!(
             "{node}{not}: {reachable} of {total} managers answer, and {needed} are needed without it"
         );
-        Finding::of(node, message, "bring the other managers back, then run the same command again")
+        let first = if membership.records().any(|record| is_manager(record) && membership.is_ghost(record)) {
+            "run `skep up`, which removes the dead record of a manager"
+        } else {
+            "bring the other managers back"
+        };
+        Finding::of(node, message, format!("{first}, then run the same command again"))
     })
 }

@@ -44,7 +44,7 @@ impl Membership {
     fn is_past(&self, name: &NodeName, record: &SwarmNode) -> bool {
         let is_past = || match is_labelled(record, name) {
             true => record.state == "down" || self.has_address(name, record),
-            false => self.is_left_by_join(name, record) || self.is_from_before_a_rename(name, record),
+            false => self.is_left_by_join(name, record) || self.is_dead_manager_at(name, record),
         };
         self.is_not_its_own(name, record) && is_past()
     }
@@ -65,21 +65,18 @@ impl Membership {
         self.addresses.get(name).is_some_and(|own| own.contains(&record.addr))
     }
 
-    /// Whether a host has got a new card and a new name at once. Two managers never share an address, and a dead one would
-    /// count in every quorum.
-    fn is_from_before_a_rename(&self, name: &NodeName, record: &SwarmNode) -> bool {
-        let is_unknown =
-            labelled_name(record).is_some() && self.standings.keys().all(|other| !is_labelled(record, other));
+    /// Whether a record is that of a dead manager at the address of a host, and has the name of no node. The host has joined
+    /// again by hand, or has got a new card and a new name at once. Two managers never share an address.
+    fn is_dead_manager_at(&self, name: &NodeName, record: &SwarmNode) -> bool {
+        let is_unknown = self.standings.keys().all(|other| !is_labelled(record, other));
         is_unknown && record.state == "down" && is_manager(record) && self.has_address(name, record)
     }
 
-    /// Whether a record comes from a join that was interrupted, after which the host joined again. skep sets the label
-    /// only after the join. The hostname counts too, because virtual machines may share the address of their host.
+    /// Whether a record comes from a join by hand, or from one that was interrupted: skep sets the label only after the
+    /// join. The hostname counts too, because virtual machines may share the address of their host.
     fn is_left_by_join(&self, name: &NodeName, record: &SwarmNode) -> bool {
         let has_hostname = || self.hostnames.get(name).is_some_and(|own| *own == record.hostname);
-        labelled_name(record).is_none()
-            && !is_manager(record)
-            && self.has_address(name, record)
-            && has_hostname()
+        let may_vote = is_manager(record) && is_ready(record);
+        labelled_name(record).is_none() && !may_vote && self.has_address(name, record) && has_hostname()
     }
 }

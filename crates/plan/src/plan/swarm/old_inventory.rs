@@ -44,7 +44,7 @@ impl Comparison<'_> {
     }
 
     fn is_removed(&self, record: &SwarmNode) -> bool {
-        self.membership.answers(record) && outsiders::leaves(self.view.inventory, record)
+        self.membership.answers(record) && outsiders::leaves(self.view.inventory, self.membership, record)
     }
 
     fn older(&self) -> Option<Finding> {

@@ -1,6 +1,6 @@
 //! Members of the swarm that are not in the inventory.
 //!
-//! Managers count in every quorum, so skep removes those that it added itself. Other members are only reported, because
+//! Managers count in every quorum, so skep removes those that it added itself, and dead ones. Other members are only reported, because
 //! somebody else may need them.
 
 use skep_agent::backup::folders::labelled_volume;
@@ -18,7 +18,7 @@ use crate::plan::{PhaseName, Plan, Step};
 
 /// Warns of members that are not in the inventory and stay in the swarm.
 pub fn warning(inventory: &Inventory, membership: &Membership, roster: &OurSwarm) -> Option<Finding> {
-    let stay = strangers(membership, roster).filter(|record| !leaves(inventory, record));
+    let stay = strangers(membership, roster).filter(|record| !leaves(inventory, membership, record));
     let stay: Vec<&SwarmNode> = stay.collect();
     let managers = stay.iter().filter(|record| is_manager(record)).count();
     let hostname = |node: &SwarmNode| match node.hostname.as_str() {
@@ -44,7 +44,8 @@ impl Planner<'_> {
     pub(super) fn remove_outsiders(&mut self, roster: &OurSwarm, alive: bool) {
         let (view, membership) = (self.view, self.membership);
         // Nodes outside `--limit` are not changed, and members that are not in the inventory are always outside.
-        let leaves = |record: &&SwarmNode| view.choices.limit.is_none() && leaves(view.inventory, record);
+        let leaves =
+            |record: &&SwarmNode| view.choices.limit.is_none() && leaves(view.inventory, membership, record);
         let mut leaving = Vec::from_iter(strangers(membership, roster).filter(leaves));
         leaving.retain(|record| membership.answers(record) == alive);
         leaving.sort_by_key(|record| turn_to_go(record));
@@ -103,24 +104,28 @@ pub fn strangers<'m>(
     })
 }
 
-/// Whether skep removes a member that is not in the inventory. It removes managers that it added itself, and records
-/// that a failed join or a forced new cluster left behind.
-pub(super) fn leaves(inventory: &Inventory, record: &SwarmNode) -> bool {
+/// Whether skep removes a member that is not in the inventory. It removes managers that it added itself, dead
+/// managers, and records that a failed join or a forced new cluster left behind.
+pub(super) fn leaves(inventory: &Inventory, membership: &Membership, record: &SwarmNode) -> bool {
     // A record with the address of a node may belong to that node under another name, while the node is off.
     let has_its_address = |node: &Node| {
         node.address == record.addr
             || node.advertise.is_some_and(|address| address.to_string() == record.addr)
     };
     let known = inventory.nodes.iter().any(has_its_address);
-    match labelled_name(record).is_some() {
-        true => !known && (is_manager(record) || role_differs(record)),
-        // A record without a hostname got a certificate, but its node has never come.
-        false => {
-            record.state == "down"
-                && !is_manager(record)
-                && (role_differs(record) || record.hostname.is_empty())
-        }
+    if labelled_name(record).is_some() {
+        return !known && (is_manager(record) || role_differs(record));
     }
+    if record.state != "down" {
+        return false;
+    }
+    if is_manager(record) {
+        // Without a label, the record may belong to any node that cannot report its ID.
+        let is_placed = |standing| matches!(standing, &NodeStanding::Member { .. } | &NodeStanding::Outside);
+        return !known && !membership.answers(record) && membership.standings.values().all(is_placed);
+    }
+    // A record without a hostname got a certificate, but its node has never come.
+    role_differs(record) || record.hostname.is_empty()
 }
 
 #[cfg(test)]
@@ -130,6 +135,7 @@ mod tests {
     use super::*;
     use crate::cluster::Choices;
     use crate::cluster::NODE_LABEL;
+    use crate::cluster::quorum::Managers;
     use crate::plan::Action;
     use crate::plan::swarm::steps::steps;
     use crate::world::{World, down, lead, record};
@@ -215,5 +221,27 @@ mod tests {
         let never_came = |old| SwarmNode { hostname: String::new(), role: "worker".to_owned(), ..left(old) };
         let (world, nodes) = with(never_came, &NODES);
         assert_eq!(planned(world, nodes), (vec!["remove old".to_owned()], 0));
+    }
+
+    #[test]
+    fn a_dead_manager_of_a_swarm_made_by_hand_goes_unless_it_may_be_a_node_that_is_off() {
+        let dead = |old: SwarmNode| SwarmNode { labels: Default::default(), ..down(old) };
+        let (world, nodes) = with(dead, &NODES);
+        assert_eq!(planned(world, nodes), (vec!["remove old".to_owned()], 0));
+        let (world, nodes) = with(dead, &NODES[..3]);
+        assert_eq!(planned(world.off("n4"), nodes).0, [""; 0]);
+    }
+
+    #[test]
+    fn the_old_record_of_a_manager_that_has_joined_again_does_not_vote_and_goes() {
+        let twin = |old: SwarmNode| SwarmNode {
+            labels: Default::default(),
+            state: "down".to_owned(),
+            addr: "192.168.2.3".to_owned(),
+            ..old
+        };
+        let (world, nodes) = with(twin, &NODES);
+        assert_eq!(Managers::on_record(&nodes), Managers { total: 4, reachable: 3 });
+        assert_eq!(planned(world, nodes), (vec!["remove its old, dead record old".to_owned()], 0));
     }
 }

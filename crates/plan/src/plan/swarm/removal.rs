@@ -1,5 +1,7 @@
 //! Plans how nodes leave the swarm for good.
 
+mod parity;
+
 use skep_agent::backup::folders::labelled_volume;
 use skep_agent::facts::SwarmNode;
 use skep_base::words::list;
@@ -65,10 +67,11 @@ pub enum LabelsAfter {
     Forgotten,
 }
 
-/// The [`removal`], after the steps that keep or forget the labels of these nodes.
+/// The [`removal`] with an odd number of managers at its end, after the steps that keep or forget the labels of these nodes.
 pub fn with_labels(view: &ClusterView<'_>, nodes: &[NodeName], after: LabelsAfter) -> Plan {
-    let (mut plan, membership, before) =
-        (removal(view, nodes), view.membership(), kept_labels::all(view.membership()));
+    let mut plan = parity::keep_odd(view, nodes, removal(view, nodes));
+    let membership = view.membership();
+    let before = kept_labels::all(membership);
     let Some(via) = view.manager().filter(|_| plan.refusals.is_empty()) else { return plan };
     let mut wanted = before.clone();
     for (name, record) in nodes.iter().filter_map(|name| Some((name, record(membership, name)?))) {
@@ -245,5 +248,32 @@ mod tests {
         let three = [("n1", M), ("n2", M), ("n3", M)];
         let (steps, refusals) = planned(&three, &["n3"], &["n2"]);
         assert!(steps.is_empty() && refusals[0].contains("cannot remove n2"), "{refusals:?}");
+    }
+
+    /// The steps in the swarm and the findings, if the inventory gives three managers and a worker these roles.
+    fn with_roles(wanted: [Role; 4], leaving: &str, limit: Option<&str>) -> Vec<String> {
+        let members = [("n1", M), ("n2", M), ("n3", M), ("n4", W)];
+        let world = World::new("home").manager("n1").manager("n2").manager("n3").worker("n4");
+        let mut world = world.swarm("c1", Some("home"), &members);
+        world.inventory.nodes.iter_mut().zip(wanted).for_each(|(node, role)| node.role = role);
+        world.choices.limit = limit.map(|node| [node.into()].into());
+        let plan = with_labels(&world.view(), &[leaving.into()], LabelsAfter::Forgotten);
+        let steps = plan.steps().map(|(_, step)| format!("{} {}", step.node, step.action.describe().title));
+        steps
+            .chain(plan.warnings.iter().chain(&plan.refusals).map(|finding| finding.message.clone()))
+            .collect()
+    }
+
+    #[test]
+    fn a_manager_that_leaves_has_a_partner() {
+        let leaves = |node: &str| format!("{node} leave the swarm, as manager");
+        assert_eq!(with_roles([M, W, M, W], "n3", None), [&leaves("n3"), "n2 demote to worker"]);
+        assert_eq!(with_roles([M, W, M, W], "n1", None), ["n2 demote to worker", &leaves("n1")]);
+        assert_eq!(with_roles([M, M, M, M], "n3", None), ["n4 promote to manager", &leaves("n3")]);
+        assert_eq!(with_roles([M, W, M, W], "n4", None), ["n4 leave the swarm, as worker"]);
+        let for_now = with_roles([M, M, M, W], "n3", None);
+        assert!(for_now[1] == "n2 demote to worker" && for_now[2].contains("worker for now"), "{for_now:?}");
+        let limited = with_roles([M, W, M, W], "n3", Some("n3"));
+        assert!(limited[0].starts_with("the swarm would have 2 managers"), "{limited:?}");
     }
 }
