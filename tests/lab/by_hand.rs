@@ -6,6 +6,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("the_old_record_of_a_reinstalled_manager_does_not_vote", reinstalled_manager),
         ("a_leader_without_an_advertised_address_is_adopted", leader_without_address),
+        ("an_engine_that_has_started_before_its_certificate_is_restarted", early_start),
         ("a_manager_leaves_with_a_partner", removed_manager),
     ]
 }
@@ -82,4 +83,28 @@ fn removed_manager() {
     confirmed(&bench, "node rm n3").exits(0).prints("demote to worker");
     assert_eq!(roles(&bench), [1, 1]);
     confirmed(&bench, &format!("node add {}", bench.address("n3"))).exits(0);
+}
+
+/// All nodes share one clock, so the certificate is ahead instead. The swarm gets a root whose key the test has.
+fn early_start() {
+    let bench = Bench::with_engine("early", 1);
+    bench.inventory(&[("n1", "manager")], "");
+    confirmed(&bench, "up").exits(0);
+    let script = r#"set -e; cd /root; files=/var/lib/docker/swarm/certificates
+        openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 999 -subj /CN=swarm-ca -keyout ca.key -out ca.crt \
+            -addext keyUsage=keyCertSign,cRLSign
+        docker swarm ca --rotate --quiet --ca-cert ca.crt --ca-key ca.key
+        docker config create kept ca.crt
+        systemctl stop docker docker.socket
+        openssl x509 -in $files/swarm-node.crt -CA ca.crt -CAkey ca.key -out early.crt \
+            -not_before $(date -u -d '25 seconds' +%Y%m%d%H%M%SZ) -days 90
+        cp early.crt $files/swarm-node.crt; systemctl start docker"#;
+    bench.on("n1", script);
+    bench.settles_to("n1", "docker info -f '{{.Swarm.LocalNodeState}}'", "error");
+    bench.succeeds_on("n1", "openssl verify -CAfile /root/ca.crt /root/early.crt");
+    bench.skep(&["status"]).prints("before its clock was set").never("swarm recover");
+    confirmed(&bench, "start").prints("run `skep up`, which restarts that engine").never("swarm recover");
+    confirmed(&bench, "up").exits(0).never("swarm recover");
+    bench.on("n1", "docker config inspect kept");
+    bench.skep(&["status"]).exits(0);
 }

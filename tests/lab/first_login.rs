@@ -28,6 +28,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_board_that_is_gone_in_its_first_boot_has_no_known_password", presets::gone),
         ("init_and_up_close_a_fresh_board_for_a_user_without_a_key", unannounced::by_the_readme),
         ("a_fresh_board_is_recognised_by_its_marker_or_its_password_alone", unannounced::by_one_sign),
+        ("a_first_login_keeps_an_ssh_server_with_a_socket_alive", with_ssh_socket),
         ("a_host_that_answers_is_never_to_be_switched_on", refusals::each_obstacle),
     ]
 }
@@ -41,6 +42,17 @@ fn boards(bench: &Bench) {
     opened_by_a_key_before(bench);
     as_the_new_user(bench);
     found_at_another_address(bench);
+}
+
+fn with_ssh_socket() {
+    let bench = Bench::with_engine("socket", 1);
+    bench.on("n1", "systemctl disable --now ssh.service; systemctl enable --now ssh.socket");
+    bench.inventory(&[("n1", "manager")], "");
+    let text = fs::read_to_string(bench.inventory_path()).unwrap();
+    fs::write(bench.inventory_path(), text.replace("defaults:\n", "defaults:\n  first_login: {}\n")).unwrap();
+    bench.skep(&["up", "--yes"]).exits(0).prints("for the SSH server");
+    bench.on("n1", "systemctl is-active ssh.service && ! journalctl -u ssh.service | grep -i fatal");
+    bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 
 fn plan_changes_no_password(bench: &Bench) {

@@ -43,7 +43,10 @@ fn share() {
 fn first_run(bench: &Bench) {
     bench.inventory(&NODES, &shares(bench, ""));
     // Nothing keeps its time, as on a board that starts at the date of its image.
-    bench.on("n2", "date --set=@1577836800");
+    bench.on("n2", "date --set=@1577836800; ! systemctl is-active systemd-timesyncd");
+    let own_server =
+        r"printf '[Time]\nNTP=127.0.0.1\nFallbackNTP=\n' >/etc/systemd/timesyncd.conf.d/lab.conf";
+    bench.on("n2", &format!("mkdir -p /etc/systemd/timesyncd.conf.d; {own_server}"));
     bench.skep(&["audit", "--no-ports"]).exits(4).prints("behind the other nodes");
     let root = format!("/srv/root {}(ro,fsid=0,no_subtree_check)", bench.lab().subnet());
     bench.on("n1", &format!("mkdir /srv/root; echo '{root}' >/etc/exports"));
@@ -52,6 +55,7 @@ fn first_run(bench: &Bench) {
     let time = bench.on("n2", "date +%s").trim().parse::<u64>().unwrap();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     assert!(time.abs_diff(now) < 60, "n2 has {time}, and it is {now}");
+    bench.on("n2", "systemctl is-enabled systemd-timesyncd && systemctl is-active systemd-timesyncd");
     // An emulated member may miss a heartbeat, and is down until its next one.
     bench.settles("n2", |members| members == ["n1 Ready", "n2 Ready Leader"]);
     bench.on("n1", ": >/etc/exports; exportfs -ra");

@@ -124,7 +124,30 @@ fn device(disk: &Row, host: &Host) -> PathBuf {
 }
 
 fn is_on(disk: &Row, name: &str, host: &Host) -> bool {
-    device(disk, host).ancestors().take(2).any(|path| path.ends_with(Path::new(name)))
+    let mut devices = btrfs_devices(disk, host);
+    devices.push(host.path(format!("/sys/dev/block/{}", disk.device)));
+    devices.iter().any(|device| is_made_of(device, name))
+}
+
+/// Whether a folder of sysfs is that of this device, of one of its partitions, or of LVM, LUKS or RAID on top of them.
+fn is_made_of(device: &Path, name: &str) -> bool {
+    let Ok(device) = fs::canonicalize(device) else { return false };
+    device.ancestors().take(2).any(|path| path.ends_with(name))
+        || entries(&device.join("slaves")).iter().any(|lower| is_made_of(lower, name))
+}
+
+/// The folders in sysfs of all devices of a btrfs. Its mounts have numbers that belong to no device.
+fn btrfs_devices(disk: &Row, host: &Host) -> Vec<PathBuf> {
+    let Ok(source) = fs::canonicalize(host.path(&disk.info.source)) else { return Vec::new() };
+    let systems = entries(&host.path("/sys/fs/btrfs"));
+    let mut of_each = systems.iter().map(|system| entries(&system.join("devices")));
+    of_each
+        .find(|devices| devices.iter().any(|device| device.file_name() == source.file_name()))
+        .unwrap_or_default()
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
 /// The devices that have failed to read or write since the boot.
@@ -153,8 +176,8 @@ fn failed_devices(mut log: impl Read) -> Vec<String> {
 
 /// Many sound disks refuse a discard.
 fn failed_device(record: &str) -> Option<&str> {
-    let (_, rest) =
-        record.split_once("I/O error, dev ").or_else(|| record.split_once("medium error, dev "))?;
+    let signs = ["I/O error, dev ", "medium error, dev ", "device offline error, dev "];
+    let (_, rest) = signs.into_iter().find_map(|sign| record.split_once(sign))?;
     let (device, request) = rest.split_once(',')?;
     (request.contains("(READ)") || request.contains("(WRITE)")).then_some(device)
 }
@@ -171,6 +194,7 @@ mod tests {
                 "3,812,5,-;blk_update_request: critical medium error, dev sda, sector 8 op 0x1:(WRITE) flags 0x0",
                 Some("sda"),
             ),
+            ("3,812,5,-;device offline error, dev sdb, sector 8 op 0x1:(WRITE) flags 0x0", Some("sdb")),
             ("3,812,5,-;I/O error, dev sda, sector 8 op 0x3:(DISCARD) flags 0x0", None),
             ("3,812,5,-;I/O error, dev sda, sector 8 op 0x9:(WRITE_ZEROES) flags 0x0", None),
         ] {
@@ -200,5 +224,26 @@ mod tests {
             let disk = mounts::rows(&format!("1 0 0:0 / / {options}")).next().unwrap();
             assert_eq!(is_read_only(&disk, &Host::real()), is_stopped, "{options}");
         }
+    }
+
+    #[test]
+    fn the_devices_below_lvm_and_btrfs_count() {
+        let (_root, host) = crate::host::tests::host(&[("/dev/sdb1", "")]);
+        for (link, target) in [
+            ("/sys/dev/block/254:0", "/sys/devices/dm-0"),
+            ("/sys/devices/dm-0/slaves/sda2", "/sys/devices/sda/sda2"),
+            ("/sys/fs/btrfs/id/devices/sdb1", "/sys/devices/sdb/sdb1"),
+            ("/sys/fs/btrfs/id/devices/sdc", "/sys/devices/sdc"),
+        ] {
+            fs::create_dir_all(host.path(link).parent().unwrap()).unwrap();
+            fs::create_dir_all(host.path(target)).unwrap();
+            std::os::unix::fs::symlink(host.path(target), host.path(link)).unwrap();
+        }
+        let below = |row: &str| {
+            let disk = mounts::rows(row).next().unwrap();
+            Vec::from_iter(["sda", "sdb", "sdc"].into_iter().filter(|name| is_on(&disk, name, &host)))
+        };
+        assert_eq!(below("1 0 254:0 / / rw - ext4 /dev/mapper/root rw"), ["sda"]);
+        assert_eq!(below("1 0 0:31 / / rw - btrfs /dev/sdb1 rw"), ["sdb", "sdc"]);
     }
 }

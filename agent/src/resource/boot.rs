@@ -20,6 +20,7 @@ pub mod switch;
 pub(super) mod tests;
 
 pub use outlook::BootAction;
+pub(crate) use place::FILES;
 pub use place::{BootSettings, Loader};
 
 /// Controllers that a kernel parameter can enable. All others depend on the kernel's configuration.

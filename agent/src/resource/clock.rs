@@ -76,12 +76,14 @@ impl Kind for Clock {
         Ok((lead_ms.abs() > OFF_MS).then_some(Change { right: *right, lead_ms }))
     }
 
-    fn apply(change: &Change, _: &Host, _: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
+    fn apply(change: &Change, host: &Host, _: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
         let fault = |error: nix::Error| Fault::new("setting the clock", error);
         let now = Moment::now().map_err(fault)?;
         let lead = change.right.lead_of(now);
         // Otherwise the clock is right already: an interrupted run has set it, or a time service has.
         if lead.abs() > OFF_MS {
+            // The mark comes first: after the clock is set, nothing else shows that the host needs a time service.
+            host.write_system_file(crate::marks::CLOCK_SET, "")?;
             let right = u64::try_from(now.unix_ms - lead).map_err(|_| fault(nix::Error::EINVAL))?;
             clock_settime(ClockId::CLOCK_REALTIME, TimeSpec::from_duration(Duration::from_millis(right)))
                 .map_err(fault)?;

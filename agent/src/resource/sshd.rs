@@ -95,7 +95,7 @@ impl Kind for Sshd {
             let own = path(&desired.name);
             return Err(Problem {
                 message: format!("the SSH server reads {winner} first, which overrides {}", own.display()),
-                help: "remove that line and run `systemctl reload ssh` there; to allow passwords, add `keys_only: \
+                help: "remove that line and run `systemctl restart ssh` there; to allow passwords, add `keys_only: \
                        false` to `first_login`"
                     .to_owned(),
             });
@@ -153,6 +153,10 @@ pub(super) fn take_up(own: &Path, made: Option<&TextChange>, host: &Host) -> Res
     }
     for unit in UNITS {
         if systemd::property(host, unit, "ActiveState")? == "active" {
+            // With a socket from systemd, the server of Debian 13 dies at a reload. Open sessions outlast a restart.
+            if systemd::property(host, &unit.replace(".service", ".socket"), "ActiveState")? == "active" {
+                return systemd::turn(host, "restart", unit);
+            }
             let what = format!("systemctl reload {unit}");
             return host.run("systemctl", &["reload", "--", unit])?.expect_success(what).map(drop);
         }

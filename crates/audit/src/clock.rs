@@ -43,8 +43,9 @@ pub(super) const RTC: Check = Check {
     title: "a clock runs while the host is off",
     explanation: "Many boards have no clock that runs while they are off. They start with the time of their \
         last shutdown (fake-hwclock) or of their image. Certificates and TLS fail until the network provides \
-        the right time. The check reads /sys/class/rtc. A missing clock is only a note: services that need \
-        the right time wait for `time-sync.target`, and so does the engine on Debian.",
+        the right time. The check reads /sys/class/rtc. A missing clock is only a note. The engine does \
+        not wait for the time, and stays out of its swarm if its certificate is not valid yet; `skep up` \
+        restarts it then.",
     examine: |case| case.each(rtc),
 };
 

@@ -131,7 +131,7 @@ impl<'a> SshdOptions<'a> {
 const PLACE: &str = "sshd -T";
 
 /// How to apply a changed option.
-const RELOAD: &str = "then `sshd -t && systemctl reload ssh`";
+const RELOAD: &str = "then `sshd -t && systemctl restart ssh`";
 
 /// How to set an option. sshd uses the first value that it reads, and Debian's sshd_config reads its drop-ins first.
 /// This drop-in comes before those of images and of skep. Do not use skep's own drop-in, because `skep up` overwrites

@@ -9,6 +9,7 @@ pub mod causes;
 pub mod certificate;
 pub mod data_path;
 pub mod disk;
+pub(crate) mod early_start;
 pub mod failing;
 mod finding;
 mod finding_cause;

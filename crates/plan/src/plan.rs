@@ -42,6 +42,7 @@ pub mod task_effect;
 pub mod templates;
 #[cfg(test)]
 mod tests;
+mod time_service;
 mod turns;
 pub mod underlay;
 pub mod undo;

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::super::kernel_options::module_of;
 use crate::facts::read::{those, value};
 use crate::host::{Host, text};
+use crate::resource::boot;
 
 /// What decides what the running kernel can do, apart from its configuration. The support of each option is in
 /// [`crate::facts::Kernel::options`].
@@ -60,19 +61,6 @@ const PARAMETERS: [&str; 7] = [
     "kernel.modules_disabled",
 ];
 
-/// Files that set the next boot's command line, by boot loader. Some of them are generated from others. The others come
-/// first.
-const BOOT_FILES: [&str; 8] = [
-    "/boot/armbianEnv.txt",
-    "/boot/dietpiEnv.txt",
-    "/boot/orangepiEnv.txt",
-    "/boot/firmware/cmdline.txt",
-    "/boot/cmdline.txt",
-    "/etc/default/u-boot",
-    "/boot/extlinux/extlinux.conf",
-    "/etc/default/grub",
-];
-
 /// Lines of boot files and words of command lines matter for cgroups if they contain one of these. The rest may be
 /// private and is not kept.
 const ABOUT_CGROUPS: [&str; 4] =
@@ -96,7 +84,7 @@ impl Kernel {
             parameters: PARAMETERS.into_iter().filter_map(|name| parameter(host, name)).collect(),
             command_line: cgroup_words(&text(host, "/proc/cmdline")),
             model: (!model.is_empty()).then_some(model),
-            boot_files: BOOT_FILES.into_iter().filter_map(|path| boot_file(host, path)).collect(),
+            boot_files: boot::FILES.into_iter().filter_map(|(_, path)| boot_file(host, path)).collect(),
             iptables: iptables(host),
             apparmor_parser: there("/sbin/apparmor_parser") || there("/usr/sbin/apparmor_parser"),
             zfs: there("/dev/zfs"),

@@ -32,10 +32,12 @@ pub struct BootSettings {
 /// The files that identify each boot loader. The first one that exists counts. A source file comes before the file that
 /// is generated from it. If a file has moved, the new path comes first, because the old file then only names the new
 /// one.
-const FILES: [(Loader, &str); 8] = [
+pub(crate) const FILES: [(Loader, &str); 9] = [
     (Loader::Environment, "/boot/armbianEnv.txt"),
     (Loader::Environment, "/boot/dietpiEnv.txt"),
     (Loader::Environment, "/boot/orangepiEnv.txt"),
+    // Ubuntu, from 25.10 on.
+    (Loader::Pi, "/boot/firmware/current/cmdline.txt"),
     (Loader::Pi, "/boot/firmware/cmdline.txt"),
     (Loader::Pi, "/boot/cmdline.txt"),
     (Loader::UbootMenu, "/etc/default/u-boot"),
@@ -126,4 +128,16 @@ fn is_pi(model: Option<&str>) -> bool {
 /// built from it, and counts too.
 fn is_downstream(release: &str) -> bool {
     ["rpi", "-v6", "-v7", "-v8", "bcm27"].iter().any(|part| release.contains(part))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_ubuntu_on_a_pi_boots_from_its_current_folder() {
+        let found =
+            BootSettings::of(|path| path.starts_with("/boot/firmware/"), Some("Raspberry Pi 5 Model B"));
+        assert_eq!(found.unwrap().path, "/boot/firmware/current/cmdline.txt");
+    }
 }

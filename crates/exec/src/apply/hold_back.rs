@@ -62,6 +62,11 @@ pub(super) fn held_back_by(Step { node, action }: &Step, turn: &Turn) -> Vec<(Ex
 /// What the run reports at its end, if the failure of this step does not even hold back its own node. The first backup into a
 /// new repository must not keep the services of a new machine down.
 pub(super) fn owed_after(Step { node, action }: &Step, plan: &Plan) -> Option<Finding> {
+    // An older bundle lacks this package.
+    if action.installs_time_service() {
+        let message = format!("{node} has no time service, so its clock may be wrong after a boot");
+        return Some(Finding::of(node, message, "fix the error above, and run `skep up`"));
+    }
     let is_backup = matches!(action, Action::Backup(BackupAction::Copy { .. }));
     if !is_backup || !plan.swarm_actions().any(|(_, action)| action.makes_a_member()) {
         return None;

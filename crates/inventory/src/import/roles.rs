@@ -54,8 +54,38 @@ pub(super) fn of_group(name: &str, is_kubernetes: bool) -> Option<Role> {
     found.or((is_kubernetes && are_nodes).then_some(Role::Worker))
 }
 
+/// Whether a group is named after this word alone: `swarm`, `swarm_nodes`.
+fn is_named_after(group: &Word, word: &str) -> bool {
+    let name = group.value.to_ascii_lowercase();
+    let is_filler = |part| OTHER_WORDS.contains(&part) || ["node", "nodes"].contains(&part);
+    parts(&name).any(|part| part.ends_with(word)) && parts(&name).all(is_filler)
+}
+
+/// Leaves out the hosts without a role that are not in the swarm's group, such as a hypervisor or a NAS. If no group is named
+/// after the swarm, one for Docker counts.
+fn keep_to_swarm_group(hosts: &mut Vec<Candidate>, resolved: &[&ResolvedHost<'_>], findings: &mut Findings) {
+    let is_in = |host: &ResolvedHost<'_>, word| host.groups().any(|group| is_named_after(group, word));
+    let Some(word) =
+        ["swarm", "docker"].into_iter().find(|word| resolved.iter().any(|host| is_in(host, word)))
+    else {
+        return;
+    };
+    for (candidate, host) in std::mem::take(hosts).into_iter().zip(resolved) {
+        if candidate.node.role.is_some() || is_in(host, word) {
+            hosts.push(candidate);
+        } else {
+            note_left_out(&candidate, &format!("it is not in the {word} group"), findings);
+        }
+    }
+}
+
+fn note_left_out(host: &Candidate, why: &str, findings: &mut Findings) {
+    let message = format!("`{}` is left out: {why}", host.name.shown());
+    findings.note(&host.name, message, "`skep node add USER@HOST` adds it to the result");
+}
+
 /// Gives each candidate the role of its groups. If the file has groups of managers and of workers, other hosts are left
-/// out. If it has only one of the two, other hosts get the other role.
+/// out. If it has only one of the two, the other hosts of the swarm's group get the other role.
 pub(super) fn from_groups(
     hosts: &mut Vec<Candidate>,
     resolved: &[&ResolvedHost<'_>],
@@ -74,19 +104,21 @@ pub(super) fn from_groups(
         candidate.node.role = candidate.node.role.or(roles.into_iter().min());
     }
     let has = |role| hosts.iter().any(|host| host.node.role == Some(role));
-    match (has(Role::Manager), has(Role::Worker)) {
-        (true, true) => leave_out_others(hosts, findings),
-        (true, false) => others_become(Role::Worker, hosts, findings),
-        (false, true) => others_become(Role::Manager, hosts, findings),
-        (false, false) => {}
+    let role_of_others = match (has(Role::Manager), has(Role::Worker)) {
+        (true, true) => return leave_out_others(hosts, findings),
+        (true, false) => Some(Role::Worker),
+        (false, true) => Some(Role::Manager),
+        (false, false) => None,
+    };
+    keep_to_swarm_group(hosts, resolved, findings);
+    if let Some(role) = role_of_others {
+        others_become(role, hosts, findings);
     }
 }
 
 fn leave_out_others(hosts: &mut Vec<Candidate>, findings: &mut Findings) {
     for host in hosts.iter().filter(|host| host.node.role.is_none()) {
-        let message =
-            format!("`{}` is left out: it is in no group of managers or workers", host.name.shown());
-        findings.note(&host.name, message, "`skep node add USER@HOST` adds it to the result");
+        note_left_out(host, "it is in no group of managers or workers", findings);
     }
     hosts.retain(|host| host.node.role.is_some());
 }

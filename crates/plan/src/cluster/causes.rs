@@ -13,7 +13,7 @@ use crate::cluster::membership::{Membership, NodeStanding, is_manager};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::quorum;
-use crate::cluster::{ClusterView, Finding, Host, NextCommand, failing, lost};
+use crate::cluster::{ClusterView, Finding, Host, NextCommand, early_start, failing, lost};
 
 impl Membership {
     /// The cause for each host that has one.
@@ -39,6 +39,7 @@ impl Membership {
             let own = failing
                 .map(|it| failing::described(&node.name, it))
                 .or_else(|| no_start(&node.name, host))
+                .or_else(|| early_start::finding(&node.name, host))
                 .or_else(|| self.damaged_log(view, &node.name));
             own.or_else(moved).or_else(is_stranded)
         };

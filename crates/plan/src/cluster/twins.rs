@@ -119,7 +119,7 @@ impl Identity {
                              /etc/docker/key.json; systemctl start docker`"
                 .to_owned(),
             Self::HostKey => {
-                "on all but one, run `rm /etc/ssh/ssh_host_* && ssh-keygen -A && systemctl reload ssh`, and \
+                "on all but one, run `rm /etc/ssh/ssh_host_* && ssh-keygen -A && systemctl restart ssh`, and \
                               `ssh-keygen -R` for them on this computer"
                     .to_owned()
             }

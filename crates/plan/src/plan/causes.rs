@@ -8,7 +8,8 @@ use super::draft::Draft;
 use super::swarm::SwarmAction;
 use super::{Action, PhaseName, Repair, Step};
 use crate::cluster::causes::{is_curable, kept_ports};
-use crate::cluster::{ClusterView, Finding, NextCommand, Severity};
+use crate::cluster::{ClusterView, Finding, NextCommand, Severity, early_start};
+use crate::rules::clocks;
 
 /// Restarts the engines that keep ports for tasks that are gone. Each gets one such restart between two boots.
 pub(super) fn free_ports(view: &ClusterView<'_>, draft: &mut Draft) {
@@ -23,7 +24,7 @@ pub(super) fn free_ports(view: &ClusterView<'_>, draft: &mut Draft) {
             .iter()
             .any(|step| step.node == *node && step.action.effect().stops_engine())
         {
-            draft.add(PhaseName::Engine, node, Action::Change(Change::Daemon(daemon::Change::restart())));
+            draft.add(PhaseName::Engine, node, restart());
         }
         draft
             .plan
@@ -49,7 +50,7 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
         (damaged != Damaged::Addresses && is_curable(damaged, host))
             .then(|| Step { node: node.clone(), action })
     });
-    draft.phase(PhaseName::Engine).splice(..0, repairs.chain(early));
+    draft.phase(PhaseName::Engine).splice(..0, repairs.chain(restarts_with_right_clock(view)).chain(early));
 
     for (node, cause) in view.membership().causes.iter().rev() {
         let failure = view.hosts[node].facts.engine_setup.failure.as_ref();
@@ -62,8 +63,10 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
         let follows = |problem: &Finding| problem.nodes.contains(node) && problem.remedy == cause.remedy;
         draft.plan.problems.retain(|problem| !follows(problem));
         if is_cured {
-            let has_moved = failure.is_none() && !view.membership().is_stranded(&view.hosts[node]);
+            let host = &view.hosts[node];
+            let has_moved = failure.is_none() && !view.membership().is_stranded(host);
             let note = match cause.next.as_deref() {
+                _ if early_start::has_started_early(host) => "this plan restarts that engine".to_owned(),
                 _ if has_moved => KEPT.to_owned(),
                 Some(NextCommand::Up { effect }) => format!("this plan {effect}"),
                 _ => cause.help(),
@@ -78,6 +81,19 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
     }
 }
 
+/// Restarts the engines that have refused their certificates, if the clock is right by then.
+fn restarts_with_right_clock(view: &ClusterView<'_>) -> impl Iterator<Item = Step> {
+    let curable = view.hosts.iter().filter(|(_, host)| {
+        let is_clock_right = || early_start::is_valid_by_now(host) || clocks::set_right(host, view).is_some();
+        early_start::has_started_early(host) && is_clock_right()
+    });
+    curable.map(|(node, _)| Step { node: node.clone(), action: restart() })
+}
+
+fn restart() -> Action {
+    Action::Change(Change::Daemon(daemon::Change::restart()))
+}
+
 const KEPT: &str = "this plan gives the swarm the new address; services, secrets, labels and volumes stay";
 
 fn cures(step: &Step) -> bool {
@@ -85,7 +101,7 @@ fn cures(step: &Step) -> bool {
     matches!(
         step.action,
         Action::Swarm(Readdress { .. } | Rejoin { .. }) | Action::Repair(Repair::DamagedFile { .. })
-    )
+    ) || step.action == restart()
 }
 
 fn starts_engine(step: &Step, node: &NodeName) -> bool {

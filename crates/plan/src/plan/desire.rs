@@ -105,6 +105,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     keys.extend(super::dropbear::keys(inventory, node));
     keys.extend(super::greeting::keys());
     keys.push(super::wait_for_dns::key());
+    keys.extend(super::time_service::keys());
     keys.push(super::group::key());
     keys.push(Key::File(skep_agent::marks::ENGINE_RESTARTED.into()));
     keys.push(Key::File(super::volumes::OWN_PLUGINS.into()));
@@ -146,7 +147,7 @@ pub(super) fn resources(
 /// Returns why such a system cannot get the engine of the inventory.
 pub fn downloads(view: &ClusterView<'_>, host: &Host) -> Result<Vec<Resource>, Problem> {
     let (inventory, choices) = (view.inventory, Choices { replace_engine: true, ..view.choices.clone() });
-    let mut all = Vec::new();
+    let mut all = Vec::from_iter(super::time_service::if_missing(host));
     for node in &inventory.nodes {
         let (wanted, problem) =
             resources(inventory, node, host, &choices, &Texts::new(&inventory.templates, node));

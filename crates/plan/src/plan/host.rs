@@ -5,7 +5,7 @@ use skep_inventory::model::Node;
 
 use super::draft::Draft;
 use super::templates::Texts;
-use super::{Plan, desire, first_login, placed, shares, storage, unmounted, wait_for_dns};
+use super::{Plan, desire, first_login, placed, shares, storage, time_service, unmounted, wait_for_dns};
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{Action, Origin, PhaseName};
 use crate::rules::{clocks, nfs};
@@ -36,6 +36,7 @@ fn compare(node: &Node, host: &Host, view: &ClusterView<'_>, draft: &mut Draft) 
     let texts = Texts::new(&view.inventory.templates, node);
     let (mut resources, problem) = desire::resources(view.inventory, node, host, &view.choices, &texts);
     resources.extend(wait_for_dns::wanted(view, host).map(|dropin| (PhaseName::Files, dropin)));
+    resources.extend(time_service::wanted(view, host).map(|package| (PhaseName::Packages, package)));
     // With the present engine, a host can still do the other steps. Without any engine, it cannot.
     let Plan { problems, refusals, .. } = &mut draft.plan;
     let findings = if host.facts.engine.is_installed() { problems } else { refusals };

@@ -111,6 +111,10 @@ pub(crate) struct DockerSuite {
 /// Linux Mint and similar systems name that distribution in os-release.
 fn base(system: &System) -> Option<(&'static Built, &str)> {
     let built = |name: &str| BUILT.iter().find(|built| built.name == name);
+    // For Raspberry Pi OS after 12, Docker's own script installs Debian's packages.
+    if system.id == "raspbian" && !packaging(&system.codename).is_old {
+        return Some((built("debian")?, &system.codename));
+    }
     if let Some(built) = built(&system.id) {
         return Some((built, &system.codename));
     }
@@ -227,6 +231,7 @@ mod tests {
             (system("debian", "", "trixie", "arm64"), "debian", "trixie"),
             (system("ubuntu", "debian", "noble", "s390x"), "ubuntu", "noble"),
             (system("raspbian", "debian", "bookworm", "armhf"), "raspbian", "bookworm"),
+            (system("raspbian", "debian", "trixie", "armhf"), "debian", "trixie"),
             (
                 System {
                     ubuntu_codename: Some("noble".into()),

@@ -53,7 +53,7 @@ pub(crate) const RELEASES: &[Release] = &[
     release("oracular", date(2025, 7, 10), OTHER, &[]),
     release("plucky", date(2026, 1, 15), OTHER, &[]),
     release("questing", date(2026, 7, 9), OTHER, &["ubuntu"]),
-    release("resolute", date(2031, 5, 29), OTHER, &["ubuntu"]),
+    release("resolute", date(2031, 5, 29), Packaging { version: Some((29, 1)), ..OTHER }, &["ubuntu"]),
 ];
 
 impl Release {

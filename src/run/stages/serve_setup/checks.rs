@@ -106,7 +106,7 @@ fn no_login(connections: Connections<'_>, node: &NodeName, cause: &str) -> Findi
     let help = format!(
         "its SSH server must let root in with a key, but only from the nodes that serve; on {node}: \
          `printf 'Match User root Address {}\\nPermitRootLogin prohibit-password\\nAllowUsers root\\nAllowGroups root\\n' \
-         >/etc/ssh/sshd_config.d/99-serve.conf && sshd -t && systemctl reload ssh`",
+         >/etc/ssh/sshd_config.d/99-serve.conf && sshd -t && systemctl restart ssh`",
         Vec::from_iter(addresses).join(",")
     );
     Finding::of(node, message, help)

@@ -5,7 +5,7 @@ use skep_inventory::model::{Node, Role};
 use crate::cluster::membership::{CutOff, NodeStanding, is_manager, role_differs};
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::Shift;
-use crate::cluster::{Finding, advertise, disk};
+use crate::cluster::{Finding, advertise, disk, early_start};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
@@ -56,9 +56,10 @@ impl Planner<'_> {
         let hosts = self.view.hosts;
         let failure = |node: &Node| hosts.get(&node.name)?.facts.engine_setup.failure.as_ref();
         let has_damaged_file = |node: &Node| failure(node).is_some_and(|it| it.damaged.is_some());
+        let needs_restart = |node: &Node| hosts.get(&node.name).is_some_and(early_start::has_started_early);
         for node in self.view.chosen() {
             let (id, why) = match self.membership.standing(&node.name) {
-                _ if self.gets_address(node) || has_damaged_file(node) => continue,
+                _ if self.gets_address(node) || has_damaged_file(node) || needs_restart(node) => continue,
                 NodeStanding::CutOff { node_id, why } => match why {
                     CutOff::Removed => (node_id, "it was removed from the swarm"),
                     CutOff::Expired => (node_id, "its certificate has expired"),
