@@ -7,6 +7,7 @@ pub mod hardware;
 pub mod inspection;
 pub mod kernel;
 pub mod kernel_options;
+pub mod links;
 pub mod network;
 pub mod own_mounts;
 pub mod port_holders;

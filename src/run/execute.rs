@@ -128,7 +128,8 @@ pub(crate) async fn steps(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool
             let _ = answer.send(Box::pin(ensure::refill(connections, manager, swarm, &node)).await);
         }
     };
-    let execute = Box::pin(apply::execute_allowed(plan, running.as_ref(), options, ask));
+    let readings = apply::Readings::of(&view);
+    let execute = Box::pin(apply::execute_allowed(plan, running.as_ref(), &readings, options, ask));
     let (Executed { accounts, differences }, ()) = tokio::join!(execute, refill);
     flow.differences.extend(differences);
     let went_well = !apply::any_failed(&accounts);

@@ -36,6 +36,7 @@ mod harmless;
 mod harness;
 mod home;
 mod hooks;
+mod host_network;
 mod import;
 mod interrupted;
 mod jobs;
@@ -127,6 +128,7 @@ fn main() -> ExitCode {
         limit::trials(),
         odd_managers::trials(),
         by_hand::trials(),
+        host_network::trials(),
         engine::trials(),
         rescue::trials(),
         survive::trials(),

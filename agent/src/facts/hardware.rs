@@ -1,10 +1,11 @@
-//! The state of a host's data disks and listed devices.
+//! The state of a host's data disks, listed devices and network interfaces.
 
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use super::inspection::nfs::declared::{self, Declared};
+use super::links::Links;
 use super::read::mount_table;
 use crate::devices::{self, LIST};
 use crate::host::failing::{self, Failing, has_errors};
@@ -23,6 +24,9 @@ pub struct Hardware {
     /// What is wrong with the board itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failing: Option<Failing>,
+    /// What its network interfaces do besides containers.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub links: Links,
 }
 
 /// A disk that a host should mount.
@@ -86,6 +90,7 @@ impl Hardware {
                 .map(PathBuf::from)
                 .collect(),
             failing: failing::of_disks(host),
+            links: Links::read(host),
             replugged: devices::stale(host).into_iter().map(|(_, path)| path).collect(),
         }
     }
@@ -93,6 +98,10 @@ impl Hardware {
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 fn is_pool(declared: &Declared) -> bool {

@@ -24,11 +24,13 @@ mod place;
 mod port;
 mod power_off;
 pub mod project;
+mod readings;
 mod reboot;
 mod recover;
 
 mod engine_steps;
 mod restart_engine;
+mod routing;
 mod script;
 pub mod serve;
 mod sightings;
@@ -64,6 +66,7 @@ pub use history::{Ending, FindRunError, Record, find, list};
 use hold_back::{engine_comes_back, held_back_by, owed_after};
 pub use journal::{Journal, JournalError, LOG, state_dir};
 pub use past_members::{former_names, past_members};
+pub use readings::Readings;
 pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
 pub use stop::Stop;
 
@@ -130,7 +133,7 @@ pub struct ExecuteOptions<'a> {
 /// Executes a plan as it is, without the safeguards for running services.
 #[deprecated = "skep's own commands execute only plans that have passed its gate"]
 pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
-    execute_steps(plan, &Verdict::default(), None, means, None).await.accounts
+    execute_steps(plan, &Verdict::default(), None, &Readings::default(), means, None).await.accounts
 }
 
 /// A member whose engine has restarted, and where to say whether it is fit for tasks.
@@ -150,17 +153,19 @@ pub struct Executed {
 pub async fn execute_allowed(
     plan: &Allowed<Plan>,
     before: Option<&SwarmSnapshot>,
+    readings: &Readings,
     means: ExecuteOptions<'_>,
     restarted: mpsc::UnboundedSender<Restarted>,
 ) -> Executed {
     let promises = before.map(|swarm| plan.promises(swarm));
-    execute_steps(plan, plan.verdict(), promises, means, Some(restarted)).await
+    execute_steps(plan, plan.verdict(), promises, readings, means, Some(restarted)).await
 }
 
 async fn execute_steps(
     plan: &Plan,
     verdict: &Verdict,
     promises: Option<Promises>,
+    readings: &Readings,
     means: ExecuteOptions<'_>,
     restarted: Option<mpsc::UnboundedSender<Restarted>>,
 ) -> Executed {
@@ -175,6 +180,7 @@ async fn execute_steps(
         downloads,
         forks: Semaphore::new(forks),
         restarted,
+        readings,
         hand_overs: &verdict.hand_overs,
         baseline: outcome::Baseline::new(promises, verdict.projects.clone()),
         accounts: Mutex::default(),
@@ -208,6 +214,7 @@ struct Executor<'a> {
     downloads: &'a Downloads,
     forks: Semaphore,
     restarted: Option<mpsc::UnboundedSender<Restarted>>,
+    readings: &'a Readings,
     hand_overs: &'a [HandOver],
     baseline: outcome::Baseline,
     accounts: Mutex<Accounts>,

@@ -4,5 +4,6 @@ pub mod due;
 pub mod engines;
 pub mod leftovers;
 pub mod name_servers;
+pub mod routing;
 pub mod shares;
 pub mod statement;

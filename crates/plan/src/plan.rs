@@ -15,6 +15,7 @@ mod engine;
 pub mod firewall;
 mod first_login;
 pub mod floating;
+mod forwarding;
 mod greeting;
 mod group;
 pub mod hardware;

@@ -15,7 +15,7 @@ use crate::resource::networkd;
 
 pub use filter::{Filter, FilterKind};
 pub use route::Route;
-pub(in crate::facts) use route::read_ipv4;
+pub(in crate::facts) use route::{read_ipv4, read_ipv6_defaults};
 pub use setting::Setting;
 
 /// Links, routes, name servers, packet filters, and services that manage interfaces.
@@ -60,11 +60,11 @@ pub struct Link {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Manager {
-    /// `NetworkManager`, `connman`, `systemd-networkd`.
+    /// `NetworkManager`, `connman`, `systemd-networkd`, `dhcpcd`.
     pub name: String,
     /// Whether its configuration makes it leave Docker's interfaces alone.
     pub leaves_docker: bool,
-    /// The file that makes systemd-networkd configure Docker's interfaces.
+    /// The file that makes systemd-networkd or dhcpcd configure Docker's interfaces.
     pub taken_by: Option<PathBuf>,
 }
 
@@ -135,7 +135,7 @@ fn managers(host: &Host) -> Vec<Manager> {
     // systemd-networkd runs on most hosts, and only configures the interfaces that its files name.
     let taken_by = networkd::taken_by(host);
     let networkd = taken_by.map(|file| Manager {
-        name: "systemd-networkd".to_owned(),
+        name: networkd::service_of(&file).to_owned(),
         leaves_docker: false,
         taken_by: Some(file),
     });

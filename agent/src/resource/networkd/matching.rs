@@ -110,7 +110,7 @@ fn fits(patterns: &[String], value: &str) -> bool {
 
 /// Compares a value with a pattern of glob(7). Tries the last `*` again with one more character, so the time is at most
 /// the product of both lengths.
-fn fits_pattern(pattern: &[u8], value: &[u8]) -> bool {
+pub(super) fn fits_pattern(pattern: &[u8], value: &[u8]) -> bool {
     let (mut at, mut from) = (0, 0);
     let mut star: Option<(usize, usize)> = None;
     while from < value.len() {

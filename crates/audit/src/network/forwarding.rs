@@ -1,8 +1,10 @@
 //! Forwarding of packets, which containers need.
 
 use skep_base::file_edits::comment_out;
+use skep_plan::checks::routing::blocked_bridge;
+use skep_plan::rules::engine_options;
 
-use crate::{Check, Family, Finding, InspectedHost};
+use crate::{Check, Family, Finding, InspectedHost, Severity};
 
 pub(crate) const IP_FORWARDING: Check = Check {
     id: "ip-forwarding",
@@ -13,12 +15,22 @@ pub(crate) const IP_FORWARDING: Check = Check {
         /etc/sysctl.conf or one of a hardening tool, can switch it off again whenever the settings are \
         reloaded. The check reads all sysctl files in the order of sysctl(8), which reads /etc/sysctl.conf \
         last, and in that of systemd, which reads it only if /etc/sysctl.d has a link to it. Debian 13 has \
-        no such link. It is a warning if the last line about forwarding switches it off in either order.",
-    examine: |case| case.each(|subject| [judge(subject)]),
+        no such link. It is a warning if the last line about forwarding switches it off in either order. \
+        It is also a warning if the chain `FORWARD` drops the packets on a bridge that is not Docker's.",
+    examine: |case| case.each(|subject| [vec![judge(subject)], blocked_bridges(subject)].concat()),
 };
 
 /// The pattern of the lines that switch forwarding off.
 const FORWARDING_OFF: &str = r"net.ipv4.(ip_forward|conf.all.forwarding)\s*=\s*0";
+
+fn blocked_bridges(subject: &InspectedHost<'_>) -> Vec<Finding> {
+    let bridges = subject.facts().surroundings.hardware.links.bridges.iter();
+    let findings = bridges.filter_map(|bridge| blocked_bridge(&subject.node.name, bridge));
+    // A user may want a bridge that forwards nothing.
+    let at_most_a_warning =
+        |finding: Finding| Finding { severity: finding.severity.max(Severity::Warning), ..finding };
+    findings.map(|finding| at_most_a_warning(finding).seen("iptables -S", "the chain FORWARD")).collect()
+}
 
 fn judge(subject: &InspectedHost<'_>) -> Finding {
     let settings = &subject.inspection.network.forwarding;
@@ -45,7 +57,8 @@ pub(crate) const IPV6_ADVERTISEMENTS: Check = Check {
         and the addresses that it got from advertisements, expire after a while. The check reads \
         `net.ipv6.conf.all.forwarding`, and `accept_ra` of the interfaces that are in use. If NetworkManager \
         or systemd-networkd processes the advertisements itself, `accept_ra` is 0 and nothing is wrong. It \
-        is a warning if the other nodes reach the host at an IPv6 address, otherwise a note.",
+        is a warning if the other nodes reach the host at an IPv6 address, or if its engine has `ipv6`; \
+        otherwise it is a note.",
     examine: |case| case.each(advertisements),
 };
 
@@ -61,7 +74,9 @@ fn advertisements(subject: &InspectedHost<'_>) -> Option<Finding> {
         (Some(true), Some(link)) => {
             let message = "forwards IPv6, so it ignores the advertisements of IPv6 routers";
             let is_advertised = super::address(subject).is_some_and(|own| own.addr().is_ipv6());
-            let finding = if is_advertised { Finding::warning(message) } else { Finding::note(message) };
+            let is_dockers = engine_options::in_file(subject.host).get("ipv6").is_some_and(|on| *on == true);
+            let finding =
+                if is_advertised || is_dockers { Finding::warning(message) } else { Finding::note(message) };
             let key = format!("net.ipv6.conf.{}.accept_ra", link.name);
             Some(finding.seen("net.ipv6.conf.all.forwarding", "1").seen(&key, "1").remedy(format!(
                 "on {}: `echo '{key} = 2' > /etc/sysctl.d/61-accept-ra-{}.conf && sysctl --system`",

@@ -10,7 +10,8 @@ pub(crate) const NETWORK_MANAGER: Check = Check {
         interface, including those of containers. connman removes the addresses of these interfaces, \
         which cuts containers off: a warning. NetworkManager usually only lists them, but older \
         versions requested an address for each: a note. systemd-networkd cuts containers off if one \
-        of its files fits all interfaces, as on some images of Armbian: a warning. The check reads \
+        of its files fits all interfaces, as on some images of Armbian: a warning. So is a \
+        dhcpcd without `denyinterfaces`, which gives each of them a default route. The check reads \
         the control groups of the running services, and their configuration: `unmanaged-devices` or \
         `NetworkInterfaceBlacklist` names the interfaces that they must leave alone.",
     examine: |case| case.each(judge),

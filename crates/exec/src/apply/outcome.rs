@@ -18,6 +18,7 @@ use skep_plan::plan::{Action, Step};
 use skep_stack::compose::Note;
 
 use super::overlay::{AFTER_A_JOIN, AFTER_A_RESTART};
+use super::routing::may_change_network;
 use super::sightings::Sightings;
 use super::stack::compare::{Comparer, unknown};
 use super::{Executor, any_failed, locked};
@@ -34,6 +35,8 @@ pub(super) struct Baseline {
     restarted: Mutex<BTreeSet<NodeName>>,
     /// The nodes whose packets have to be tried, because they have joined or restarted since the last comparison.
     untried: Mutex<BTreeSet<NodeName>>,
+    /// The nodes whose routes and bridges may have changed since the last comparison.
+    rerouted: Mutex<BTreeSet<NodeName>>,
     /// Whether the plan has ended a shutdown, so that all engines may have just started.
     has_resumed: AtomicBool,
     /// The paths on which no packets passed before the plan.
@@ -56,6 +59,9 @@ impl Baseline {
             locked(&self.restarted).insert(node.clone());
             *locked(&self.lost_manager) = None;
         }
+        if may_change_network(action) {
+            locked(&self.rerouted).insert(node.clone());
+        }
         // New managers follow `docker swarm init --force-new-cluster`, which cuts its node off.
         let is_new = |action: &SwarmAction| action.makes_a_member() || action.adds_manager();
         if restarts_engine(action) || action.of_swarm().is_some_and(is_new) {
@@ -69,6 +75,7 @@ impl Baseline {
         if matches!(action, Action::Change(Change::Footprint(_))) {
             locked(&self.restarted).remove(node);
             locked(&self.untried).remove(node);
+            locked(&self.rerouted).remove(node);
         }
     }
 
@@ -174,6 +181,8 @@ impl Executor<'_> {
     async fn compare(&self, node: &NodeName, moment: Moment) -> Vec<Difference> {
         let mut differences = self.compare_services(node, moment).await;
         if moment == Moment::AllAreBack {
+            let rerouted = std::mem::take(&mut *locked(&self.baseline.rerouted));
+            differences.extend(Box::pin(self.compare_routing(&rerouted)).await);
             let of_paths = self.compare_paths(node).await;
             locked(&self.baseline.last_try).clone_from(&of_paths);
             differences.extend(of_paths);

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use skep_agent::facts::links::is_dockers_bridge;
 use skep_agent::facts::{Engine, Facts, Interface};
 use skep_inventory::model::{Node, NodeName};
 
@@ -163,11 +164,7 @@ fn addresses(interfaces: &[Interface]) -> impl Iterator<Item = (&str, Address)> 
 
 /// Whether an interface belongs to containers or virtual machines.
 pub fn is_containers(name: &str) -> bool {
-    // Only Docker's own bridges count. A bridge such as `br-lan` is a network of the user.
-    let docker = name
-        .strip_prefix("br-")
-        .is_some_and(|id| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit()));
-    docker || starts_with(name, CONTAINER)
+    is_dockers_bridge(name) || starts_with(name, CONTAINER)
 }
 
 /// The addresses to choose from: those of the best kind that the host has.

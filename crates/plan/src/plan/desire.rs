@@ -40,6 +40,8 @@ pub(super) struct Traits {
     data: Option<PathBuf>,
     /// Whether it is a member of a swarm.
     in_swarm: bool,
+    /// Whether it has bridges that are not Docker's.
+    has_bridges: bool,
     /// Whether the running kernel has AppArmor. The engine then needs `apparmor_parser`.
     apparmor: bool,
     /// Whether the kernel has all options that the inventory's shares need on this node.
@@ -73,6 +75,7 @@ impl Traits {
             engine_present: facts.engine.is_installed(),
             data: facts.swarm_files.root.clone().filter(|_| facts.engine.is_installed()),
             in_swarm: !facts.swarm_files.certificate.is_empty(),
+            has_bridges: !facts.surroundings.hardware.links.bridges.is_empty(),
             apparmor: facts.kernel.apparmor,
             nfs: missing_nfs(inventory, node, facts).is_empty(),
             exports: host.exports().cloned(),
@@ -192,6 +195,9 @@ fn want(
 
     let fetching = part.leftovers.into_iter().chain(part.ways).chain(before);
     let mut wanted = Vec::from_iter(fetching.map(phase(PhaseName::Packages)));
+    // A package starts its engine at once; see `forwarding`.
+    let is_forwarding_early = traits.has_bridges && !traits.engine_present;
+    wanted.extend(is_forwarding_early.then(forwarding).map(phase(PhaseName::Packages)));
     let mut packages = packages(inventory, node, traits);
     // All packages are installed at once if no repository has to be set up and no package removed before the engine's.
     if !traits.engine_present
@@ -212,7 +218,8 @@ fn want(
     wanted.push((iptables_phase, Resource::Iptables(traits.iptables.clone())));
     let engine = part.packages.map(Resource::Packages).into_iter().chain(part.kept).chain(after);
     wanted.extend(engine.map(phase(engine_phase)));
-    wanted.extend(kernel(traits).into_iter().map(phase(PhaseName::Kernel)));
+    wanted.extend(modules(traits).map(phase(PhaseName::Kernel)));
+    wanted.extend((!is_forwarding_early).then(forwarding).map(phase(PhaseName::Kernel)));
     wanted.extend(reboot::wanted(inventory.boot.manage, &traits.controllers).map(phase(PhaseName::Kernel)));
     wanted.push((PhaseName::Engine, running(UNIT)));
     wanted.extend(part.users.map(phase(PhaseName::Engine)));
@@ -247,14 +254,16 @@ fn packages(inventory: &Inventory, node: &Node, traits: &Traits) -> packages::De
     packages::Desired { install, asked: distribution::asked(), ..packages::Desired::default() }
 }
 
-fn kernel(traits: &Traits) -> Vec<Resource> {
-    let modules = traits
+fn modules(traits: &Traits) -> impl Iterator<Item = Resource> {
+    traits
         .modules
         .iter()
-        .map(|name| Resource::Module(module::Desired { name: (*name).to_owned(), at_boot: true }));
-    // The engine sets this value when it starts. The file keeps a later `sysctl --system` from changing it back.
-    let forwarding = sysctl::Desired { key: "net.ipv4.ip_forward".to_owned(), value: "1".to_owned() };
-    modules.chain([Resource::Sysctl(forwarding)]).collect()
+        .map(|name| Resource::Module(module::Desired { name: (*name).to_owned(), at_boot: true }))
+}
+
+/// The engine sets this value when it starts. The file keeps a later `sysctl --system` from changing it back.
+fn forwarding() -> Resource {
+    Resource::Sysctl(sysctl::Desired { key: "net.ipv4.ip_forward".to_owned(), value: "1".to_owned() })
 }
 
 fn running(name: &str) -> Resource {

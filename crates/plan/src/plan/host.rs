@@ -5,7 +5,9 @@ use skep_inventory::model::Node;
 
 use super::draft::Draft;
 use super::templates::Texts;
-use super::{Plan, desire, first_login, placed, shares, storage, time_service, unmounted, wait_for_dns};
+use super::{
+    Plan, desire, first_login, forwarding, placed, shares, storage, time_service, unmounted, wait_for_dns,
+};
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::{Action, Origin, PhaseName};
 use crate::rules::{clocks, nfs};
@@ -44,6 +46,9 @@ fn compare(node: &Node, host: &Host, view: &ClusterView<'_>, draft: &mut Draft) 
     // The clock is set before any download, because the checks of signatures and certificates depend on it.
     if let Some(change) = clocks::set_right(host, view) {
         draft.add(PhaseName::Packages, name, Action::Change(Change::Clock(change)));
+    }
+    for change in forwarding::of_ipv6(view.inventory, host) {
+        draft.add(PhaseName::Packages, name, Action::Change(change));
     }
     for (phase, resource) in resources {
         match change(view, node, host, &resource) {

@@ -26,9 +26,13 @@ impl Route {
 
 /// The main routing table of IPv4, and the default routes of IPv6. Routes to `lo` lead nowhere and are left out.
 pub(super) fn read(host: &Host) -> Vec<Route> {
-    let v6 = text(host, "/proc/net/ipv6_route");
-    let v6 = v6.lines().filter_map(ipv6).filter(|route| route.is_default() && route.link != "lo");
-    read_ipv4(host).into_iter().chain(v6).collect()
+    [read_ipv4(host), read_ipv6_defaults(host)].concat()
+}
+
+/// The default routes of IPv6, without those to `lo`.
+pub(in crate::facts) fn read_ipv6_defaults(host: &Host) -> Vec<Route> {
+    let table = text(host, "/proc/net/ipv6_route");
+    table.lines().filter_map(ipv6).filter(|route| route.is_default() && route.link != "lo").collect()
 }
 
 /// The main routing table of IPv4.
