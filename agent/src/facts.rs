@@ -8,6 +8,7 @@ pub mod inspection;
 pub mod kernel;
 pub mod kernel_options;
 pub mod links;
+pub mod member_network;
 pub mod network;
 pub mod own_mounts;
 pub mod port_holders;
@@ -136,6 +137,7 @@ impl Facts {
             if hangs {
                 surroundings.hardware.failing.get_or_insert(Failing::HungEngine);
             }
+            surroundings.hardware.member = member_network::MemberNetwork::read(host, &engine, &swarm_files);
             let kept_ports = engine.kept_ports(host);
             Self {
                 system,

@@ -23,6 +23,11 @@ pub(crate) fn join(bench: &Bench, node: &str, role: &str, options: &str) {
 /// Writes the inventory from the swarm of n1, and takes the swarm over.
 pub(crate) fn adopt(bench: &Bench) {
     bench.init_from("n1");
+    take_over(bench);
+}
+
+/// Takes the swarm of n1 over, with the inventory that is there.
+pub(crate) fn take_over(bench: &Bench) {
     let id = bench.on("n1", "docker info -f '{{.Swarm.Cluster.ID}}'");
     confirmed(bench, &format!("up --adopt {}", id.trim())).exits(0).never("restarts docker");
     bench.skep(&["plan", "--exit-code"]).exits(0).never("0.0.0.0");

@@ -46,6 +46,7 @@ mod leaving;
 mod lifecycle;
 mod limit;
 mod lives;
+mod member_settings;
 mod members;
 mod metrics;
 mod obstacles;
@@ -128,6 +129,7 @@ fn main() -> ExitCode {
         limit::trials(),
         odd_managers::trials(),
         by_hand::trials(),
+        member_settings::trials(),
         host_network::trials(),
         engine::trials(),
         rescue::trials(),

@@ -49,7 +49,7 @@ fn unreached() {
 }
 
 /// Errors of these checks, with their nodes. The lab's kernel may lack what others want.
-fn errors(run: &Run) -> Vec<String> {
+pub(crate) fn errors(run: &Run) -> Vec<String> {
     const CHECKS: &[&str] = &["ports", "port-holders", "overlay-ipv6", "engine-pools"];
     let report = run.events().into_iter().find(|event| event["event"] == "audit").expect("a report");
     let is_error = |verdict: &&Value| {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::inspection::nfs::declared::{self, Declared};
 use super::links::Links;
+use super::member_network::MemberNetwork;
 use super::read::mount_table;
 use crate::devices::{self, LIST};
 use crate::host::failing::{self, Failing, has_errors};
@@ -27,6 +28,9 @@ pub struct Hardware {
     /// What its network interfaces do besides containers.
     #[serde(default, skip_serializing_if = "is_default")]
     pub links: Links,
+    /// Which of its interfaces its swarm uses.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub member: MemberNetwork,
 }
 
 /// A disk that a host should mount.
@@ -91,6 +95,8 @@ impl Hardware {
                 .collect(),
             failing: failing::of_disks(host),
             links: Links::read(host),
+            // It is read once the engine has said where its data are.
+            member: MemberNetwork::default(),
             replugged: devices::stale(host).into_iter().map(|(_, path)| path).collect(),
         }
     }

@@ -204,6 +204,7 @@ pub const CHECKS: &[&Check] = &[
     &swarm::members::MEMBERS,
     &swarm::members::NODE,
     &swarm::address::ADDRESS,
+    &swarm::settings::SETTINGS,
     &swarm::underlay::UNDERLAY,
     &swarm::pool::POOL,
     &swarm::quorum::LOCK,

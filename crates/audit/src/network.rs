@@ -18,23 +18,41 @@ pub(super) use bridges::neighbour;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
+use std::net::IpAddr;
 
 use ipnet::IpNet;
 use skep_agent::facts::Interface;
 use skep_inventory::model::NodeName;
+use skep_plan::checks::member_settings::{Endpoints, MemberSettings};
+use skep_plan::cluster::ClusterView;
 use skep_plan::cluster::advertise::{self, Address};
 use skep_plan::rules::InspectedHost;
 
-use super::CheckInput;
+use super::{CheckInput, Try};
 
 /// The address at which the other nodes reach this one. Returns `None` if it is unknown.
 fn address(subject: &InspectedHost<'_>) -> Option<Address> {
     advertise::current(subject.node, subject.facts()).ok()
 }
 
-/// These addresses of all nodes.
+/// The addresses that the nodes advertise, or will.
 fn addresses(case: &CheckInput<'_>) -> BTreeMap<NodeName, Address> {
-    case.subjects().filter_map(|subject| Some((subject.node.name.clone(), address(&subject)?))).collect()
+    endpoints(case.view).into_iter().map(|(node, endpoints)| (node, endpoints.address)).collect()
+}
+
+/// Where each node is reached.
+pub(crate) fn endpoints(view: &ClusterView<'_>) -> BTreeMap<NodeName, Endpoints> {
+    let settings = MemberSettings::of(view);
+    view.seen()
+        .filter_map(|(node, host)| Some((node.name.clone(), settings.endpoints(node, host)?)))
+        .collect()
+}
+
+/// The address from which a try was sent.
+pub(crate) fn source(tried: &Try, endpoints: &BTreeMap<NodeName, Endpoints>) -> Option<IpAddr> {
+    let (from, to) = (endpoints.get(&tried.from)?, endpoints.get(&tried.to)?);
+    let is_on_data_path = tried.address == to.data_path && to.data_path != to.address.addr();
+    Some(if is_on_data_path { from.data_path } else { from.address.addr() })
 }
 
 /// The interface with that address.

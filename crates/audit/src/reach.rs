@@ -7,6 +7,3 @@ mod holders;
 pub mod trial;
 
 pub(crate) use holders::{PortOwner, hold};
-
-/// The port at which managers control the swarm.
-const CONTROL: u16 = skep_plan::cluster::PORT;

@@ -57,6 +57,7 @@ const SWARM: &[&str] = &[
     "swarm-ingress",
     "swarm-node",
     "swarm-address",
+    "swarm-settings",
     "overlay-ipv6",
     "swarm-pool",
     "swarm-lock",

@@ -7,6 +7,7 @@ pub(super) mod ingress;
 pub(super) mod members;
 pub(super) mod pool;
 pub(super) mod quorum;
+pub(super) mod settings;
 pub(super) mod spread;
 pub(super) mod underlay;
 

@@ -40,3 +40,24 @@ pub fn known_managers(file: &str) -> BTreeMap<String, String> {
     let peers: Vec<Value> = serde_json::from_str(file).unwrap_or_default();
     peers.iter().map(|peer| (text(&peer["node_id"]).to_owned(), text(&peer["addr"]).to_owned())).collect()
 }
+
+/// The addresses that a member has got from `docker swarm init` or `join`. Each is None if Docker has chosen it.
+#[derive(Debug)]
+pub struct Endpoints {
+    /// `--advertise-addr`.
+    pub advertised: Option<SocketAddr>,
+    /// `--listen-addr`.
+    pub listen: Option<SocketAddr>,
+    /// `--data-path-addr`.
+    pub data_path: Option<IpAddr>,
+}
+
+/// The addresses in the text of `docker-state.json`.
+pub fn endpoints(file: &str) -> Endpoints {
+    let file: Value = serde_json::from_str(file).unwrap_or_default();
+    Endpoints {
+        advertised: text(&file["AdvertiseAddr"]).parse().ok(),
+        listen: text(&file["ListenAddr"]).parse().ok(),
+        data_path: text(&file["DataPathAddr"]).parse().ok(),
+    }
+}

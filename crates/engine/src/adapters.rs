@@ -5,10 +5,40 @@
 #![cfg_attr(clippy, deprecated = "only for programs that use the library")]
 #![cfg_attr(clippy, expect(deprecated, reason = "adapters use each other"))]
 
+use std::net::IpAddr;
+
+use secrecy::SecretString;
 use serde_json::Value;
 use skep_stack::adapters::Observed;
 
-use crate::{Api, Error};
+use crate::{Api, Binding, Engine, Error};
+
+impl Engine {
+    /// [`Engine::join_at`] with Docker's defaults.
+    pub async fn join(
+        &self,
+        remotes: Vec<String>,
+        token: &SecretString,
+        advertise: IpAddr,
+    ) -> Result<(), Error> {
+        self.join_at(remotes, token, &Binding::usual(advertise)).await
+    }
+
+    /// [`Engine::join_paused_at`] with Docker's defaults.
+    pub async fn join_paused(
+        &self,
+        remotes: Vec<String>,
+        token: &SecretString,
+        advertise: IpAddr,
+    ) -> Result<(), Error> {
+        self.join_paused_at(remotes, token, &Binding::usual(advertise)).await
+    }
+
+    /// [`Engine::recover_at`] with Docker's defaults.
+    pub async fn recover(&self, advertise: IpAddr) -> Result<(), Error> {
+        self.recover_at(&Binding::usual(advertise)).await
+    }
+}
 
 impl Api {
     /// Lists the services, tasks and nodes. The engine must be a manager.

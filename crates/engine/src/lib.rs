@@ -7,6 +7,7 @@
 
 mod adapters;
 mod api;
+mod binding;
 mod containers;
 mod convert;
 mod depart;
@@ -27,18 +28,19 @@ mod time_limits;
 mod transport;
 mod volumes;
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use bollard::models::{
-    SwarmInfo, SwarmInitRequest, SwarmJoinRequest, SwarmSpec, SwarmSpecCaConfig, SwarmSpecOrchestration,
-};
+use bollard::models::{SwarmInfo, SwarmInitRequest, SwarmSpec, SwarmSpecOrchestration};
 use bollard::{API_DEFAULT_VERSION, Docker};
-use secrecy::{ExposeSecret, SecretString};
+use secrecy::SecretString;
 use skep_agent::facts::SwarmState;
-use skep_plan::cluster::{PORT, SWARM_LABEL, TASK_HISTORY_LABEL};
+use skep_docker::GatewayBridge;
+use skep_plan::cluster::{SWARM_LABEL, TASK_HISTORY_LABEL};
 
 pub use api::{Api, query};
+pub use binding::Binding;
+use binding::{forced, join_request};
 pub use error::Error;
 pub use exec::take_frame;
 pub use keys::{RootChange, Tokens};
@@ -136,9 +138,10 @@ impl Engine {
         let name = (SWARM_LABEL.to_owned(), init.name.to_owned());
         let default_history =
             init.task_history.map(|_| (TASK_HISTORY_LABEL.to_owned(), TASK_HISTORY.to_string()));
+        let binding = Binding::usual(init.advertise);
         let request = SwarmInitRequest {
-            listen_addr: Some(listen(init.advertise)),
-            advertise_addr: Some(advertised(init.advertise)),
+            listen_addr: Some(binding.listen()),
+            advertise_addr: Some(binding.advertised()),
             default_addr_pool: pool,
             subnet_size: size.map(u32::from),
             spec: Some(SwarmSpec {
@@ -157,9 +160,9 @@ impl Engine {
     ///
     /// # Errors
     /// If the engine refuses, or does not lead in time.
-    pub async fn recover(&self, advertise: IpAddr) -> Result<(), Error> {
+    pub async fn recover_at(&self, binding: &Binding) -> Result<(), Error> {
         const DOING: &str = "start the swarm again";
-        match self.limits.request(DOING, self.docker.init_swarm(forced(advertise))).await {
+        match self.limits.request(DOING, self.docker.init_swarm(forced(binding))).await {
             Err(Error::Refused { message, .. }) if message.contains(OPTIONS_KEPT) => {}
             answer => drop(answer?),
         }
@@ -171,14 +174,27 @@ impl Engine {
     ///
     /// # Errors
     /// Fails if the engine refuses, gives up, or does not finish in time.
-    pub async fn join(
+    pub async fn join_at(
         &self,
         remotes: Vec<String>,
         token: &SecretString,
-        advertise: IpAddr,
+        binding: &Binding,
     ) -> Result<(), Error> {
-        let request = self.docker.join_swarm(join_request(remotes, token, advertise));
+        self.make_gateway_bridge(binding).await?;
+        let request = self.docker.join_swarm(join_request(remotes, token, binding));
         self.follow_join(self.limits.request("join", request).await).await
+    }
+
+    /// Creates the members' `docker_gwbridge`, unless the engine has one. At the join, it would create its own.
+    async fn make_gateway_bridge(&self, binding: &Binding) -> Result<(), Error> {
+        const DOING: &str = "create docker_gwbridge";
+        let Some(bridge) = &binding.options.gateway_bridge else { return Ok(()) };
+        match self.api.get(DOING, &format!("/networks/{}", GatewayBridge::NAME)).await {
+            Err(error) if error.is_unknown() => {}
+            found => return found.map(drop),
+        }
+        let request = GatewayBridge::request(&bridge.subnets, &bridge.options);
+        self.api.post(DOING, "/networks/create", &request, None).await.map(drop)
     }
 
     /// Waits for the join to which the engine has given this answer.
@@ -269,47 +285,9 @@ impl Engine {
 /// Part of the engine's answer to [`forced_request`] if the swarm runs again.
 pub const OPTIONS_KEPT: &str = "error updating cluster settings";
 
-/// The body of the request that makes a manager the only one of its swarm, as JSON.
+/// [`Binding::forced_request`] with Docker's defaults.
 pub fn forced_request(advertise: IpAddr) -> String {
-    serde_json::to_string(&forced(advertise)).expect("names are strings")
-}
-
-/// The engine first starts the swarm, and then writes the options of the request over the swarm's own. Missing options
-/// would switch the lock off, and reset the count of rotations, which replaces the root certificate and the join tokens.
-/// Without a leader, the right values cannot be read. So the request has options that the swarm refuses as a whole: a
-/// key without its certificate.
-fn forced(advertise: IpAddr) -> SwarmInitRequest {
-    let ca_config = Some(SwarmSpecCaConfig { signing_ca_key: Some("none".to_owned()), ..Default::default() });
-    SwarmInitRequest {
-        listen_addr: Some(listen(advertise)),
-        advertise_addr: Some(advertised(advertise)),
-        force_new_cluster: Some(true),
-        spec: Some(SwarmSpec { ca_config, ..SwarmSpec::default() }),
-        ..SwarmInitRequest::default()
-    }
-}
-
-fn join_request(remotes: Vec<String>, token: &SecretString, advertise: IpAddr) -> SwarmJoinRequest {
-    SwarmJoinRequest {
-        listen_addr: Some(listen(advertise)),
-        advertise_addr: Some(advertised(advertise)),
-        remote_addrs: Some(remotes),
-        join_token: Some(token.expose_secret().to_owned()),
-        ..SwarmJoinRequest::default()
-    }
-}
-
-/// The address on which a manager listens: all addresses of the same family as the advertised one.
-fn listen(advertise: IpAddr) -> String {
-    let any: IpAddr = match advertise {
-        IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-        IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-    };
-    SocketAddr::new(any, PORT).to_string()
-}
-
-fn advertised(ip: IpAddr) -> String {
-    SocketAddr::new(ip, PORT).to_string()
+    Binding::usual(advertise).forced_request()
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! A swarm that was started from a backup, and whose members are paused until the restore is finished.
 
-use std::net::IpAddr;
-
 use bollard::models::{NodeSpec, NodeSpecAvailabilityEnum as Availability};
 use futures_util::future::try_join_all;
 use secrecy::SecretString;
@@ -10,7 +8,7 @@ use skep_docker::{ClusterInfo, request};
 use skep_plan::cluster::AVAILABILITY_LABEL;
 use skep_plan::cluster::restoring::RESTORING_LABEL;
 
-use super::{Api, Engine, Error, join_request};
+use super::{Api, Binding, Engine, Error, join_request};
 
 impl Api {
     /// Whether a restore of the swarm is not finished. The engine must be a manager.
@@ -25,18 +23,19 @@ impl Api {
 }
 
 impl Engine {
-    /// As [`Engine::join`], but the new member takes no tasks.
+    /// As [`Engine::join_at`], but the new member takes no tasks.
     ///
     /// # Errors
     /// Fails if the engine refuses, gives up, or does not finish in time.
-    pub async fn join_paused(
+    pub async fn join_paused_at(
         &self,
         remotes: Vec<String>,
         token: &SecretString,
-        advertise: IpAddr,
+        binding: &Binding,
     ) -> Result<(), Error> {
+        self.make_gateway_bridge(binding).await?;
         // bollard's request has no availability.
-        let body = request::paused(json!(join_request(remotes, token, advertise)));
+        let body = request::paused(json!(join_request(remotes, token, binding)));
         self.follow_join(self.api.post("join", "/swarm/join", &body, None).await.map(drop)).await
     }
 

@@ -1,6 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::Role;
@@ -144,7 +145,8 @@ async fn a_join_that_times_out_is_waited_for_and_not_repeated() {
         ("GET /info", || info("active", "")),
     ]);
     let engine = fake.connect(EAGER).await.unwrap();
-    engine.join(vec!["192.168.2.1:2377".to_owned()], &TOKEN.into(), ip("192.168.2.2")).await.unwrap();
+    let binding = Binding::usual(ip("192.168.2.2"));
+    engine.join_at(vec!["192.168.2.1:2377".to_owned()], &TOKEN.into(), &binding).await.unwrap();
     assert_eq!(fake.paths(), ["POST /swarm/join", "GET /info", "GET /info", "GET /info"]);
     let body = json!({
         "ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": "192.168.2.2:2377", "RemoteAddrs": ["192.168.2.1:2377"],
@@ -162,7 +164,7 @@ async fn a_join_whose_relay_broke_is_waited_for() {
         ("GET /info", || info("active", "")),
     ]);
     let engine = fake.connect(EAGER).await.unwrap();
-    engine.join(Vec::new(), &TOKEN.into(), ip("192.168.2.2")).await.unwrap();
+    engine.join_at(Vec::new(), &TOKEN.into(), &Binding::usual(ip("192.168.2.2"))).await.unwrap();
     assert_eq!(fake.paths().iter().filter(|path| *path == "POST /swarm/join").count(), 1);
 }
 
@@ -238,7 +240,8 @@ async fn joins_that_fail_tell_why_without_the_token() {
     ];
     for (case, fake, words) in table {
         let engine = fake.connect(ONCE).await.unwrap();
-        let error = engine.join(Vec::new(), &TOKEN.into(), ip("192.168.2.2")).await.unwrap_err();
+        let error =
+            engine.join_at(Vec::new(), &TOKEN.into(), &Binding::usual(ip("192.168.2.2"))).await.unwrap_err();
         assert!(error.to_string().contains(words), "{case}: {error}");
         assert!(!format!("{error:?} {error}").contains(&TOKEN[7..]), "{case}");
     }

@@ -187,7 +187,7 @@ async fn execute_steps(
         held_back: Mutex::default(),
         unfinished: Mutex::default(),
         owed: Mutex::default(),
-        swarm: swarm::SwarmExecutor::new(sessions, swarm, managers),
+        swarm: swarm::SwarmExecutor::new(sessions, readings, swarm, managers),
     };
     Box::pin(executor.try_paths_before()).await;
     for phase in &plan.phases {

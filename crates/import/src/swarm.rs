@@ -11,6 +11,7 @@ use skep_agent::facts::engine::{Cluster, SwarmNode};
 use skep_base::words::{even_managers, list};
 use skep_inventory::model::NodeName;
 use skep_inventory::{HostArg, Surroundings, read, scaffold};
+use skep_plan::checks::member_settings::MemberSettings;
 use skep_plan::cluster::{Finding, Host, NODE_LABEL, REVISIONS_LABEL, SWARM_LABEL};
 use skep_stack::plan::advice;
 
@@ -112,6 +113,12 @@ pub fn inventory(
         );
     }
     draft.add_swarm(cluster, members);
+    for (name, value) in MemberSettings::read(hosts.values().collect(), cluster).unusual() {
+        draft.leave_out(
+            format!("the members' `{name}`: {value}"),
+            "it stays, and skep reads it again for each new node",
+        );
+    }
     draft.add_engine(hosts, unread.is_empty());
     draft.add_shares(members, hosts);
     if cluster.is_some_and(|it| it.labels.contains_key(REVISIONS_LABEL)) {

@@ -3,6 +3,7 @@
 pub mod due;
 pub mod engines;
 pub mod leftovers;
+pub mod member_settings;
 pub mod name_servers;
 pub mod routing;
 pub mod shares;

@@ -73,7 +73,7 @@ pub const TASK_HISTORY_LABEL: &str = "skep.task-history";
 /// Node label of a member that skep has drained. Its value is the availability before that.
 pub const AVAILABILITY_LABEL: &str = "skep.availability";
 
-/// Port of the swarm's managers. It is fixed, as in Docker.
+/// Docker's default for the port of a swarm's managers.
 pub const PORT: u16 = 2377;
 
 /// The name in the inventory that skep has labelled a member with.

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use skep_agent::facts::inspection::network::FilterKind;
 use skep_base::words::list;
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{ClusterView, Finding, advertise};
+use skep_plan::cluster::{ClusterView, Finding};
 use skep_plan::plan::floating;
 use skep_plan::rules::grouped;
 
-use crate::{Reach, Try, TryResult};
+use crate::{Reach, Try, TryResult, network};
 
 /// The finding about the ports that ufw blocks, and the tries that it leaves unexplained.
 pub(super) fn explain(view: &ClusterView<'_>, reach: &Reach) -> (Vec<Finding>, Reach) {
@@ -41,9 +41,9 @@ fn is_on(view: &ClusterView<'_>, node: &NodeName) -> bool {
 
 /// The command that admits these tries. `prepend` outranks a rule that denies them.
 fn opening(view: &ClusterView<'_>, tries: &[&Try]) -> String {
-    let senders = view.seen().filter(|(node, _)| tries.iter().any(|tried| tried.from == node.name));
-    let addresses = senders
-        .filter_map(|(node, host)| Some(advertise::current(node, &host.facts).ok()?.addr().to_string()));
+    let endpoints = network::endpoints(view);
+    let sources = BTreeSet::from_iter(tries.iter().filter_map(|tried| network::source(tried, &endpoints)));
+    let addresses = sources.iter().map(ToString::to_string);
     let ports = BTreeSet::from_iter(tries.iter().map(|tried| (tried.protocol, tried.port.to_string())));
     let rules = grouped(ports).into_iter().map(|(protocol, ports)| {
         format!("ufw prepend allow from $ip to any port {} proto {protocol}; ", ports.join(","))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::advertise::Address;
+use skep_plan::checks::member_settings::Endpoints;
 use skep_plan::rules::{grouped, or_ok};
 
 use super::{list, opening};
@@ -13,7 +13,7 @@ pub(crate) const PORTS: Check = Check {
     id: "ports",
     family: Family::Network,
     title: "ports between the nodes",
-    explanation: "All nodes need 2377/tcp of the managers. They gossip on 7946/tcp and 7946/udp, and send \
+    explanation: "All nodes need 2377/tcp of the managers, or their own port. They gossip on 7946/tcp and 7946/udp, and send \
         the packets of overlay networks to 4789/udp, or to the swarm's own `--data-path-port` \
         (docs.docker.com, \"Open protocols and ports between the hosts\"). Clients of a share need 2049/tcp \
         of its server, or the port of its `mount.options`. Each node tries each port that it needs, at the \
@@ -30,7 +30,7 @@ pub(crate) const PORTS: Check = Check {
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(reach) = case.reach else { return Vec::new() };
-    let (unsent, addresses) = (unsent(reach), super::addresses(case));
+    let (unsent, endpoints) = (unsent(reach), super::endpoints(case.view));
     let is_explained = |tried: &Try| unsent.get(&tried.from).is_some_and(|own| own.contains(&tried));
     let incoming = case.each(|subject| {
         let tries: Vec<_> = reach.tries.iter().filter(|tried| tried.to == subject.node.name).collect();
@@ -41,7 +41,7 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
             tries.iter().partition(|tried| tried.result == TryResult::Open);
         let failed = failed.into_iter().filter(|tried| !is_explained(tried));
         let failed = grouped(failed.map(|tried| (((tried.port, tried.protocol), is_blocked(&tried)), tried)));
-        or_ok(failed.values().map(|tries| failed_at(subject, tries, &addresses)), || {
+        or_ok(failed.values().map(|tries| failed_at(subject, tries, &endpoints)), || {
             let open = grouped(open.iter().map(|tried| ((tried.port, tried.protocol), shown(tried))));
             let ports: Vec<_> = open.values().map(|same| &same[0]).collect();
             Finding::ok(format!("{} can be reached by the other nodes", skep_base::words::list(&ports)))
@@ -89,7 +89,7 @@ fn outgoing(from: &NodeName, tries: &[&Try]) -> Finding {
 fn failed_at(
     subject: &InspectedHost<'_>,
     tries: &[&Try],
-    addresses: &BTreeMap<NodeName, Address>,
+    endpoints: &BTreeMap<NodeName, Endpoints>,
 ) -> Finding {
     let (port, froms) = (shown(tries[0]), list(tries.iter().map(|tried| &tried.from)));
     if !is_blocked(&tries[0]) {
@@ -98,7 +98,7 @@ fn failed_at(
     }
     let causes: BTreeSet<_> = tries.iter().map(|tried| evidence(tried).1).collect();
     let open = |tried: &&Try| {
-        Some(opening::open(subject, addresses.get(&tried.from)?.addr(), tried.port, tried.protocol))
+        Some(opening::open(subject, super::source(tried, endpoints)?, tried.port, tried.protocol))
     };
     Finding::error(format!("{port} cannot be reached by {froms}: {}", Vec::from_iter(causes).join("; ")))
         .seen_all(tries.iter().map(evidence))

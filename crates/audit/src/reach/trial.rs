@@ -10,7 +10,7 @@ use skep_inventory::model::{Inventory, NodeName, Role};
 use skep_inventory::sharing;
 use skep_plan::cluster::data_path::GOSSIP;
 
-use super::{CONTROL, PortOwner, hold};
+use super::{PortOwner, hold};
 use crate::nfs::server_of;
 use crate::{PathMtu, Protocol, Reach, Try, TryResult};
 
@@ -33,6 +33,10 @@ pub struct Party {
     pub node: NodeName,
     /// Where the others reach it.
     pub address: IpAddr,
+    /// The port at which it listens as a manager.
+    pub control_port: u16,
+    /// Where the others send the packets of overlay networks.
+    pub data_path: IpAddr,
     /// Where clients mount its shares from.
     pub serves_at: IpAddr,
 }
@@ -104,8 +108,8 @@ impl Trial {
     ) -> Self {
         let pairs = |from: (usize, &Party), to: (usize, &Party)| {
             let is_new = [from.1, to.1].iter().any(|end| joined.contains(&end.node));
-            let pair = is_new.then(|| swarm_pair(inventory, data_path_port, from, to));
-            pair.map(|pair| Pair { packets: None, ..pair }).into_iter().collect()
+            let pairs = if is_new { swarm_pairs(inventory, data_path_port, from, to) } else { Vec::new() };
+            pairs.into_iter().map(|pair| Pair { packets: None, ..pair }).collect()
         };
         Self::between(parties, (token, data_path_port), pairs)
     }
@@ -217,7 +221,7 @@ fn pairs(
     let served = sharing::mounts(inventory, &from.1.node).filter(|(share, _)| share.server == to.1.node);
     let nfs: BTreeSet<u16> =
         served.filter_map(|(share, mount)| Some(server_of(inventory, share, mount)?.port)).collect();
-    let mut pairs = vec![swarm_pair(inventory, data_path_port, from, to)];
+    let mut pairs = swarm_pairs(inventory, data_path_port, from, to);
     if !nfs.is_empty() && to.1.serves_at != to.1.address {
         pairs.push(Pair::new(from.0, to.0, to.1.serves_at));
     }
@@ -227,20 +231,27 @@ fn pairs(
     pairs
 }
 
-/// What a member of the swarm sends to another.
-fn swarm_pair(
+/// What a member of the swarm sends to another. The pair with the advertised address comes last.
+fn swarm_pairs(
     inventory: &Inventory,
     data_path_port: u16,
     from: (usize, &Party),
     to: (usize, &Party),
-) -> Pair {
+) -> Vec<Pair> {
     let is_manager = inventory.node(&to.1.node).is_some_and(|node| node.role == Role::Manager);
-    let mut pair = Pair::new(from.0, to.0, to.1.address);
-    pair.tcp.extend(is_manager.then(|| Tcp::new(CONTROL)));
-    pair.tcp.push(Tcp::new(GOSSIP));
-    pair.udp.extend([GOSSIP, data_path_port].map(|port| Udp { port, refusal: None, arrived: false }));
-    pair.packets = Some(data_path_port);
-    pair
+    let udp = |port| Udp { port, refusal: None, arrived: false };
+    let with_overlay = |mut pair: Pair| {
+        pair.udp.push(udp(data_path_port));
+        Pair { packets: Some(data_path_port), ..pair }
+    };
+    let mut control = Pair::new(from.0, to.0, to.1.address);
+    control.tcp.extend(is_manager.then(|| Tcp::new(to.1.control_port)));
+    control.tcp.push(Tcp::new(GOSSIP));
+    control.udp.push(udp(GOSSIP));
+    if to.1.data_path == to.1.address {
+        return vec![with_overlay(control)];
+    }
+    vec![with_overlay(Pair::new(from.0, to.0, to.1.data_path)), control]
 }
 
 impl Pair {

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use skep_base::subnets::is_public;
+use skep_plan::checks::member_settings::MemberSettings;
 use skep_plan::cluster::membership::{Membership, NodeStanding};
 use skep_plan::cluster::new_address::NewAddress;
 use skep_plan::cluster::{advertise, data_path};
@@ -24,11 +25,16 @@ pub(crate) const ADDRESS: Check = Check {
         NetworkManager and dhclient.",
     examine: |case| {
         let membership = case.view.membership();
-        case.each(|subject| address(subject, membership))
+        let settings = MemberSettings::of(case.view);
+        case.each(|subject| address(subject, membership, &settings))
     },
 };
 
-fn address(subject: &InspectedHost<'_>, membership: &Membership) -> Option<Finding> {
+fn address(
+    subject: &InspectedHost<'_>,
+    membership: &Membership,
+    settings: &MemberSettings<'_>,
+) -> Option<Finding> {
     let network = &subject.facts().network;
     let moved = NewAddress::of(subject.node, subject.host);
     let member = match (membership.standing(&subject.node.name), moved) {
@@ -43,7 +49,7 @@ fn address(subject: &InspectedHost<'_>, membership: &Membership) -> Option<Findi
     };
     let (ip, place) = match subject.host.engine().filter(|_| member) {
         Some(running) => (running.swarm.node_addr.parse().ok()?, "GET /info: NodeAddr"),
-        None => (advertise::choose(subject.node, network).ok()?.addr(), "its interfaces"),
+        None => (settings.address(subject.node, subject.host).ok()?.addr(), "its interfaces"),
     };
     if member && let Some(finding) = advertise::moved(subject.node, network, &ip.to_string()) {
         return Some(of_node(finding, &subject.node.name, Severity::Warning).seen(place, ip.to_string()));

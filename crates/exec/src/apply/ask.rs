@@ -5,9 +5,9 @@ use skep_engine::{Api, Engine, Error, SOCKET};
 use skep_inventory::model::NodeName;
 use skep_plan::plan::CONTROLLER;
 
-use super::Sessions;
 use super::engine_steps::StepError;
 use super::swarm::SwarmExecutor;
+use super::{Readings, Sessions};
 
 /// Sends a request to the engine of a node.
 ///
@@ -27,8 +27,9 @@ pub async fn ask_engine<T>(
 /// # Errors
 /// Fails if no manager answers, or if it refuses.
 pub async fn label_swarm(sessions: &Sessions, swarm: &str, key: &str, value: &str) -> Result<(), Fault> {
-    let (executor, about) =
-        (SwarmExecutor::new(sessions, Some(swarm.to_owned()), [].into()), CONTROLLER.into());
+    let readings = Readings::default();
+    let executor = SwarmExecutor::new(sessions, &readings, Some(swarm.to_owned()), [].into());
+    let about = CONTROLLER.into();
     let (via, manager) = executor.manager(&about, false).await.map_err(|error| error.on(&about).0)?;
     manager.label_swarm(key, value).await.map_err(|error| StepError::Engine(error).on(&via).0)
 }

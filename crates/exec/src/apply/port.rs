@@ -12,7 +12,6 @@ use skep_agent::host::Fault;
 use skep_agent::wire::reach::{Connection, Peer, Probe};
 use skep_agent::wire::{Answer, Body};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::PORT;
 use skep_wait::Wait;
 
 use super::swarm::SwarmExecutor;
@@ -23,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(25);
 
 impl SwarmExecutor<'_> {
     /// Lets each manager connect to the managers' port of `node`. Fails if one of them cannot.
-    pub(super) async fn managers_reach(&self, node: &NodeName, address: IpAddr) -> Result<(), Fault> {
+    pub(super) async fn managers_reach(&self, node: &NodeName, address: SocketAddr) -> Result<(), Fault> {
         let Some(candidate) = self.sessions.get(node) else { return Ok(()) };
         let managers = self.managers.lock().await.clone();
         let others = managers.iter().filter(|name| *name != node).filter_map(|name| self.sessions.get(name));
@@ -32,8 +31,9 @@ impl SwarmExecutor<'_> {
             return Ok(());
         }
         let token = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_nanos() as u64);
-        let listens =
-            candidate.request(Body::Listen { token, tcp: vec![PORT], whose: Vec::new() }, |_| ()).await;
+        let listens = candidate
+            .request(Body::Listen { token, tcp: vec![address.port()], whose: Vec::new() }, |_| ())
+            .await;
         let tries = managers.iter().map(|manager| connect(manager, address, token));
         let outcomes = join_all(tries).await;
         let resets = outcomes.iter().filter(|outcome| **outcome == Some(Connection::Reset)).count();
@@ -57,7 +57,7 @@ impl SwarmExecutor<'_> {
     pub(super) async fn reaches_a_manager(&self, node: &NodeName, addresses: &[String]) -> Result<(), Fault> {
         let Some(session) = self.sessions.get(node) else { return Ok(()) };
         let managers = addresses.iter().filter_map(|address| address.parse::<SocketAddr>().ok());
-        let tries = managers.map(|manager| connect(session, manager.ip(), 0));
+        let tries = managers.map(|manager| connect(session, manager, 0));
         let outcomes = join_all(tries).await;
         if outcomes.iter().any(|outcome| matches!(outcome, None | Some(Connection::Made))) {
             return Ok(());
@@ -69,9 +69,10 @@ impl SwarmExecutor<'_> {
     }
 }
 
-/// Lets a node connect to the managers' port of `address`, and returns the result. None if the node could not be asked.
-async fn connect(node: &HostSession, address: IpAddr, token: u64) -> Option<Connection> {
-    let peer = Peer { address, tcp: vec![PORT], udp: Vec::new(), packets: None, copies: 0 };
+/// Lets a node connect to the managers' port at `address`, and returns the result. None if the node could not be asked.
+async fn connect(node: &HostSession, address: SocketAddr, token: u64) -> Option<Connection> {
+    let peer =
+        Peer { address: address.ip(), tcp: vec![address.port()], udp: Vec::new(), packets: None, copies: 0 };
     let probe = Body::Probe(Probe { token, from: 0, peers: vec![peer] });
     match node.request(probe, |_| ()).await {
         Ok(Answer::Probed(sent)) => sent.into_iter().next()?.tcp.into_iter().next(),
@@ -95,9 +96,10 @@ async fn has_seen(candidate: &HostSession, expected: usize) -> bool {
     }
 }
 
-fn unreached(node: &NodeName, address: IpAddr, managers: &str) -> Fault {
-    let cause = format!("cannot become a manager: {managers} cannot connect to {address}, port {PORT}/tcp");
+fn unreached(node: &NodeName, address: SocketAddr, managers: &str) -> Fault {
+    let (address, port) = (address.ip(), address.port());
+    let cause = format!("cannot become a manager: {managers} cannot connect to {address}, port {port}/tcp");
     let help =
-        format!("open {PORT}/tcp for the managers in the packet filter of {node}, then run `skep up` again");
+        format!("open {port}/tcp for the managers in the packet filter of {node}, then run `skep up` again");
     Fault::new(node, cause).help(help)
 }

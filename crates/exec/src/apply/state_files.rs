@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use skep_agent::host::Fault;
-use skep_engine::{OPTIONS_KEPT, forced_request};
+use skep_engine::OPTIONS_KEPT;
 use skep_inventory::model::NodeName;
 
 use super::Executor;
@@ -70,7 +70,7 @@ impl Executor<'_> {
             ("@ROOT@", &*root.to_string_lossy()),
             ("@ARCHIVE@", if from_backup { ARCHIVE } else { "" }),
             ("@KEY@", if locked { NODE_KEY } else { "" }),
-            ("@REQUEST@", &forced_request(advertise)),
+            ("@REQUEST@", &self.readings.binding(node, advertise).forced_request()),
             ("@KEPT@", OPTIONS_KEPT),
         ];
         self.stop_for(node, "start the swarm again", REVIVE, &values).await?;

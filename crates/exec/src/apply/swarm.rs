@@ -17,21 +17,22 @@ use std::sync::Arc;
 use futures_util::future::select_all;
 use secrecy::SecretString;
 use skep_agent::host::Fault;
-use skep_engine::Engine;
+use skep_engine::{Binding, Engine};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::{kept_labels, waits};
 use skep_plan::plan::swarm::SwarmReceipt;
 use skep_wait::Wait;
 use tokio::sync::Mutex;
 
-use super::Sessions;
 use super::ask::connect;
 use super::engine_steps::StepError;
+use super::{Readings, Sessions};
 use crate::fleet::HostSession;
 
 /// The engines of all nodes, each connected to when first needed.
 pub(super) struct SwarmExecutor<'a> {
     pub(super) sessions: &'a Sessions,
+    readings: &'a Readings,
     engines: Mutex<BTreeMap<NodeName, Arc<Engine>>>,
     /// The ID of our swarm. None if it is not made yet. Managers of other swarms are ignored.
     pub(super) ours: Mutex<Option<String>>,
@@ -48,9 +49,15 @@ pub(super) struct SwarmExecutor<'a> {
 }
 
 impl<'a> SwarmExecutor<'a> {
-    pub(super) fn new(sessions: &'a Sessions, ours: Option<String>, managers: BTreeSet<NodeName>) -> Self {
+    pub(super) fn new(
+        sessions: &'a Sessions,
+        readings: &'a Readings,
+        ours: Option<String>,
+        managers: BTreeSet<NodeName>,
+    ) -> Self {
         Self {
             sessions,
+            readings,
             engines: Mutex::default(),
             ours: Mutex::new(ours),
             managers: Mutex::new(managers),
@@ -138,6 +145,16 @@ pub(super) struct Attempt<'a> {
 impl Attempt<'_> {
     async fn manager(self) -> Result<Arc<Engine>, StepError> {
         Ok(self.swarm.manager(self.node, self.again).await?.1)
+    }
+
+    fn binding(self, advertise: IpAddr) -> Binding {
+        self.swarm.readings.binding(self.node, advertise)
+    }
+
+    /// Fails unless the managers reach the node at the port that it has after its next join.
+    async fn managers_reach_after_join(self, advertise: IpAddr) -> Result<(), Fault> {
+        let port = self.binding(advertise).options.control_port;
+        self.swarm.managers_reach(self.node, (advertise, port).into()).await
     }
 
     /// Fails the step because of its node.

@@ -167,10 +167,15 @@ pub fn is_containers(name: &str) -> bool {
     is_dockers_bridge(name) || starts_with(name, CONTAINER)
 }
 
+/// Whether an interface is that of a VPN.
+pub(crate) fn is_tunnel(name: &str) -> bool {
+    starts_with(name, TUNNEL)
+}
+
 /// The addresses to choose from: those of the best kind that the host has.
 fn candidates(interfaces: &[Interface]) -> Vec<Address> {
     let own = || addresses(interfaces).filter(|(name, _)| !is_containers(name));
-    let rank = |(name, address): &(&str, Address)| (starts_with(name, TUNNEL), address.addr().is_ipv6());
+    let rank = |(name, address): &(&str, Address)| (is_tunnel(name), address.addr().is_ipv6());
     let best = own().map(|one| rank(&one)).min();
     own().filter(|one| Some(rank(one)) == best).map(|(_, address)| address).collect()
 }

@@ -1,6 +1,6 @@
 //! The ports that the members of a swarm need among themselves.
 //!
-//! Control and gossip have fixed ports. The port of overlay networks is chosen when the swarm is made
+//! Gossip has a fixed port. The port of overlay networks is chosen when the swarm is made
 //! (`docker swarm init --data-path-port`), and only managers know it.
 
 use skep_agent::facts::engine::DATA_PATH_PORT;

@@ -86,7 +86,8 @@ fn rules(
         rules.extend(NFS_PORTS.map(limit).iter().flat_map(limit_rules));
     }
     rules.extend(members.rules());
-    rules.push(format!("tcp dport {{ {PORT}, {GOSSIP} }} counter drop"));
+    let control = members.control_ports.get(&node.name).unwrap_or(&PORT);
+    rules.push(format!("tcp dport {{ {control}, {GOSSIP} }} counter drop"));
     rules.push(format!("udp dport {{ $data_path, {GOSSIP} }} counter drop"));
     match host.text(floating::USERS_FILE).is_some_and(|text| !text.trim().is_empty()) {
         // The user's own keepalived may have peers outside the swarm. With `meta l4proto`, nftables up to 1.0.2 aborts

@@ -11,7 +11,8 @@ use crate::cluster::Host;
 pub type Options = Map<String, Value>;
 
 /// Flags that have another name in daemon.json.
-const OTHER_NAMES: [(&str, &str); 20] = [
+const OTHER_NAMES: [(&str, &str); 21] = [
+    ("H", "hosts"),
     ("host", "hosts"),
     ("log-opt", "log-opts"),
     ("default-address-pool", "default-address-pools"),

@@ -19,7 +19,7 @@ use crate::rules::engine_options::{self, Options};
 const OPTION: &str = "default-address-pools";
 
 /// The bridge through which containers on overlay networks reach other networks. The engine makes it when a node joins.
-const GATEWAY: &str = "docker_gwbridge";
+const GATEWAY: &str = skep_docker::GatewayBridge::NAME;
 
 /// The default pools of an engine, each with the prefix length of its networks (moby, libnetwork/ipamutils).
 const DOCKERS: [(&str, u8); 7] = [
@@ -84,6 +84,25 @@ pub fn shared_with_swarm(view: &ClusterView<'_>) -> Option<Finding> {
          subnet, and then tasks do not start"
     );
     Some(Finding::of(&node, message, if ours.is_some() { engine_remedy(view) } else { swarm_remedy(view) }))
+}
+
+/// Whether the engine of a host may have taken a subnet from its present pools, or from Docker's own.
+pub(crate) fn may_have_given(host: &Host, subnet: &Ipv4Net) -> bool {
+    let mut all =
+        [engine_options::in_file(host), Options::new()].into_iter().flat_map(|options| pools(&options).0);
+    all.any(|(pool, size)| pool.contains(subnet) && size == subnet.prefix_len())
+}
+
+/// What a host has in a subnet that is meant for its `docker_gwbridge`. Its other bridges count too.
+pub(crate) fn in_the_way_of_gateway(facts: &Facts, subnet: &Ipv4Net) -> Option<String> {
+    let bridges = direct(facts).filter(|route| route.link != GATEWAY).filter_map(named_network);
+    neighbours(facts).chain(bridges).find(|(net, _)| overlap(net, subnet)).map(|(_, who)| who)
+}
+
+/// A network or name server of a host that lies at the beginning of a swarm's address pool.
+pub(crate) fn hidden_by_overlays(facts: &Facts, pool: &[String]) -> Option<String> {
+    let used = Vec::from_iter(pool.iter().filter_map(|net| Some(first_networks(&net.parse().ok()?))));
+    neighbours(facts).find(|(net, _)| used.iter().any(|used| overlap(net, used))).map(|(_, who)| who)
 }
 
 /// The first 256 networks of the usual size. Few swarms have more overlay networks.
@@ -213,13 +232,16 @@ fn on_links(facts: &Facts, pools: &[(Ipv4Net, u8)]) -> impl Iterator<Item = Stri
 /// The networks and name servers that a host reaches, except for its own containers.
 fn neighbours(facts: &Facts) -> impl Iterator<Item = (Ipv4Net, String)> {
     let routes = facts.routes().iter().filter(|route| !is_catch_all(route) && !is_containers(&route.link));
-    let routes = routes.filter_map(|route| {
-        let net = v4(&net(route)?)?;
-        Some((net, format!("{net} at {}", route.link)))
-    });
+    let routes = routes.filter_map(named_network);
     let servers = facts.name_servers().filter(|server| !server.is_loopback());
     routes
         .chain(servers.filter_map(|server| Some((v4(&server.into())?, format!("the name server {server}")))))
+}
+
+/// The destination of a route, and words for it.
+fn named_network(route: &Route) -> Option<(Ipv4Net, String)> {
+    let net = v4(&net(route)?)?;
+    Some((net, format!("{net} at {}", route.link)))
 }
 
 /// The routes to networks that the host is directly connected to.

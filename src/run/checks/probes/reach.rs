@@ -11,8 +11,9 @@ use skep_audit::reach::trial::{Party, ROUNDS, Trial};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::{Node, NodeName};
 use skep_inventory::sharing;
+use skep_plan::checks::member_settings::{Endpoints, MemberSettings};
 use skep_plan::cluster::membership::NodeStanding;
-use skep_plan::cluster::{ClusterView, advertise, data_path};
+use skep_plan::cluster::{ClusterView, data_path};
 use skep_wait::Wait;
 use tokio::time::sleep;
 
@@ -64,7 +65,8 @@ fn parties<'s>(
     takes_part: impl Fn(&NodeName) -> bool,
 ) -> (Vec<Party>, Vec<&'s HostSession>) {
     let nodes = view.inventory.nodes.iter().filter(|node| takes_part(&node.name));
-    nodes.filter_map(|node| Some((party(node, view)?, sessions.get(&node.name)?))).unzip()
+    let settings = MemberSettings::of(view);
+    nodes.filter_map(|node| Some((party(node, view, &settings)?, sessions.get(&node.name)?))).unzip()
 }
 
 async fn carry_out(trial: &mut Trial, agents: &[&HostSession]) {
@@ -80,10 +82,17 @@ async fn carry_out(trial: &mut Trial, agents: &[&HostSession]) {
     }
 }
 
-fn party(node: &Node, view: &ClusterView<'_>) -> Option<Party> {
-    let facts = &view.hosts.get(&node.name)?.facts;
-    let address = advertise::current(node, facts).ok()?.addr();
-    Some(Party { node: node.name.clone(), address, serves_at: serves_at(node).unwrap_or(address) })
+fn party(node: &Node, view: &ClusterView<'_>, settings: &MemberSettings<'_>) -> Option<Party> {
+    let Endpoints { address, control_port, data_path } =
+        settings.endpoints(node, view.hosts.get(&node.name)?)?;
+    let address = address.addr();
+    Some(Party {
+        node: node.name.clone(),
+        address,
+        control_port,
+        data_path,
+        serves_at: serves_at(node).unwrap_or(address),
+    })
 }
 
 /// The address that shares of a node are mounted from. Returns `None` if it is a name.

@@ -6,6 +6,7 @@ use skep_base::words::shell_word;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::{NodeName, Role};
 use skep_inventory::sharing::reached_at;
+use skep_plan::checks::member_settings::MemberSettings;
 use skep_plan::cluster::quorum::quorum;
 use skep_plan::cluster::{Finding, join, waits};
 use skep_plan::loss::swarm::{managers_left, still_counted};
@@ -65,6 +66,7 @@ pub(super) async fn await_swarm(flow: &mut Workflow<'_>) {
 /// Without a leader, only a connection from another node shows that a lost manager still runs.
 async fn reached_managers(connections: Connections<'_>) -> Vec<NodeName> {
     let Connections { run, fleet, .. } = connections;
+    let port = MemberSettings::of(&connections.view()).control_port();
     let mut reached = Vec::new();
     for node in run
         .nodes(|node| run.lost.contains(node) && !fleet.hosts.contains_key(node))
@@ -72,7 +74,8 @@ async fn reached_managers(connections: Connections<'_>) -> Vec<NodeName> {
         .filter(|node| node.role == Role::Manager)
     {
         let address = shell_word(reached_at(node).trim_matches(['[', ']']));
-        let script = format!("timeout 2 bash -c ': </dev/tcp/$0/2377' {address} 2>/dev/null || echo closed");
+        let script =
+            format!("timeout 2 bash -c ': </dev/tcp/$0/{port}' {address} 2>/dev/null || echo closed");
         let knock = async |session: &HostSession| session.output_of(&script, 64).await;
         let answers = connections.on_nodes(|node| fleet.hosts.contains_key(node), knock).await;
         if answers

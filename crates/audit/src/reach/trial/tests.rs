@@ -12,7 +12,13 @@ fn inventory() -> Inventory {
 }
 
 fn party(node: &str, place: usize) -> Party {
-    Party { node: node.into(), address: ip(place), serves_at: ip(place) }
+    Party {
+        node: node.into(),
+        address: ip(place),
+        control_port: 2377,
+        data_path: ip(place),
+        serves_at: ip(place),
+    }
 }
 
 fn trial() -> Trial {

@@ -198,7 +198,7 @@ async fn run(script: Vec<Turn>, steps: usize, stop: &Stop) -> Ran {
         stop,
         downloads: &Downloads::new(Mode::Direct, None).unwrap(),
     };
-    let account = execute_steps(&plan, &Default::default(), None, means, None)
+    let account = execute_steps(&plan, &Default::default(), None, &Default::default(), means, None)
         .await
         .accounts
         .remove(&"n1".into())

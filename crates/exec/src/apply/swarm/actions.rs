@@ -45,7 +45,7 @@ impl Executor<'_> {
             Join { role, advertise } => {
                 let join = async |at: Attempt<'_>| {
                     if *role == Role::Manager && !at.again {
-                        swarm.managers_reach(node, *advertise).await?;
+                        at.managers_reach_after_join(*advertise).await?;
                     }
                     at.join(*role, *advertise).await
                 };

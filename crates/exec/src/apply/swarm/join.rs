@@ -109,7 +109,7 @@ impl Attempt<'_> {
     /// Makes sure that the node leads the swarm as its only manager.
     pub(in crate::apply) async fn lead_alone(self, advertise: IpAddr) -> Result<(), StepError> {
         if self.own.manages().await?.is_none() {
-            self.own.recover(advertise).await?;
+            self.own.recover_at(&self.binding(advertise)).await?;
         }
         *self.swarm.ours.lock().await = self.own.manages().await?;
         Ok(())
@@ -119,6 +119,7 @@ impl Attempt<'_> {
         let Self { swarm, node, own, again } = self;
         let begun = again && own.begun().await?;
         let (through, manager) = swarm.manager(node, again).await?;
+        let binding = self.binding(advertise);
         let joined = async {
             if begun {
                 own.await_active().await?;
@@ -130,9 +131,9 @@ impl Attempt<'_> {
                 let token = if role == Role::Manager { tokens.manager } else { tokens.worker };
                 let remotes = manager.manager_addresses().await?;
                 if manager.api().is_restoring().await? {
-                    own.join_paused(remotes, &token, advertise).await?;
+                    own.join_paused_at(remotes, &token, &binding).await?;
                 } else {
-                    own.join(remotes, &token, advertise).await?;
+                    own.join_at(remotes, &token, &binding).await?;
                 }
             }
             // A manager must be ready before the next one joins, or two could be missing at the same time. If the join
@@ -143,8 +144,9 @@ impl Attempt<'_> {
             }
         };
         let help = format!(
-            "make sure that {node} and {through} reach each other on 2377/tcp (`skep audit` tests all ports of \
-             the swarm), then run `skep up` again"
+            "make sure that {node} and {through} reach each other on {}/tcp (`skep audit` tests all ports of \
+             the swarm), then run `skep up` again",
+            swarm.readings.control_port(&through)
         );
         joined.await.map_err(|error| match error {
             Error::NotJoined { .. } if begun => self.not_joined(error),
@@ -187,7 +189,7 @@ impl Attempt<'_> {
             return self.fail("does not leave the swarm, because no other manager answers", help);
         }
         if role == Role::Manager {
-            swarm.managers_reach(node, advertise).await?;
+            self.managers_reach_after_join(advertise).await?;
         }
         let (record, local) = (manager.record(old_id).await?, own.local().await?);
         // A run that is killed before the node has its labels again must not lose them.

@@ -1,6 +1,6 @@
 //! Promotes and demotes members. A demotion is finished only when the node has the certificate of a worker.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use skep_agent::facts::SwarmState;
@@ -25,7 +25,8 @@ impl Attempt<'_> {
         if !self.again
             && let Ok(address) = self.own.local().await?.addr.parse()
         {
-            self.swarm.managers_reach(self.node, address).await?;
+            let port = self.swarm.readings.control_port(self.node);
+            self.swarm.managers_reach(self.node, SocketAddr::new(address, port)).await?;
         }
         let before = manager.set_role(node_id, Role::Manager).await?;
         self.swarm.managers.lock().await.insert(self.node.clone());

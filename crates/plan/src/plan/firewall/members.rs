@@ -8,6 +8,7 @@ use skep_agent::resource::own_unit;
 use skep_inventory::model::{Node, NodeName};
 
 use super::{NAME, RULES};
+use crate::checks::member_settings::{Endpoints, MemberSettings};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::{ClusterView, advertise};
 use crate::plan::floating;
@@ -26,6 +27,8 @@ pub(in crate::plan) struct Members {
     /// The hardware addresses from which they send VRRP. These stay when a node gets another IP address.
     macs: BTreeMap<String, BTreeSet<String>>,
     pub(super) data_path: u16,
+    /// The port at which each node listens as a manager.
+    pub(super) control_ports: BTreeMap<NodeName, u16>,
 }
 
 impl Members {
@@ -33,8 +36,13 @@ impl Members {
     pub(in crate::plan) fn of(view: &ClusterView<'_>, leaving: &[NodeName]) -> Self {
         let (membership, mut noted) = (view.membership(), Self::noted(view));
         let (mut addresses, mut macs) = (BTreeMap::new(), BTreeMap::new());
+        let settings = MemberSettings::of(view);
+        let control_port = |(node, host): (&Node, _)| {
+            Some((node.name.clone(), settings.endpoints(node, host)?.control_port))
+        };
+        let control_ports = view.seen().filter_map(control_port).collect();
         for node in view.inventory.nodes.iter().filter(|node| !leaving.contains(&node.name)) {
-            let known = seen(view, node).or_else(|| noted.addresses.remove(&node.name.0));
+            let known = seen(view, &settings, node).or_else(|| noted.addresses.remove(&node.name.0));
             let guessed = || {
                 let on_record = membership.named(&node.name).and_then(address);
                 on_record.or(node.advertise).or(node.address.parse().ok()).into_iter().collect()
@@ -57,7 +65,7 @@ impl Members {
             .filter(|ip| addresses.values().all(|own: &BTreeSet<_>| !own.contains(ip)))
             .collect();
         addresses.insert(OTHERS.to_owned(), others);
-        Self { addresses, macs, data_path }
+        Self { addresses, macs, data_path, control_ports }
     }
 
     /// What the nodes' files have.
@@ -107,13 +115,13 @@ fn seen_macs(view: &ClusterView<'_>, node: &Node) -> Option<BTreeSet<String>> {
 
 /// A node with a cable and Wi-Fi in one network may send from either, but only from the first address of each. Further ones may
 /// move to other machines, as those of the user's own keepalived do.
-fn seen(view: &ClusterView<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
+fn seen(view: &ClusterView<'_>, settings: &MemberSettings<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
     let host = view.hosts.get(&node.name)?;
     let facts = &host.facts;
     // VRRP comes from the address in the network of a floating one.
     let floats =
         floating::of_node(view.inventory, &node.name).filter_map(|it| floating::link(node, host, it.address));
-    let advertised = advertise::current(node, facts).ok()?;
+    let Endpoints { address: advertised, data_path, .. } = settings.endpoints(node, host)?;
     let is_alike =
         |(ip, prefix): &&(IpAddr, u8)| advertised.contains(ip) && *prefix == advertised.prefix_len();
     let links =
@@ -121,7 +129,7 @@ fn seen(view: &ClusterView<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
     Some(
         links
             .filter_map(|link| Some(link.addresses.iter().find(is_alike)?.0))
-            .chain([advertised.addr()])
+            .chain([advertised.addr(), data_path])
             .chain(NewAddress::of(node, host).and_then(|moved| moved.new.ok()))
             .chain(floats.map(|(_, own)| own.addr().into()))
             .collect(),

@@ -1,11 +1,13 @@
 //! Joins, and repairs of members that do not agree with the managers on their role or membership.
 
+use skep_base::words::list;
 use skep_inventory::model::{Node, Role};
 
+use crate::checks::member_settings::Outcome;
 use crate::cluster::membership::{CutOff, NodeStanding, is_manager, role_differs};
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::Shift;
-use crate::cluster::{Finding, advertise, disk, early_start};
+use crate::cluster::{Finding, Severity, disk, early_start};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
@@ -29,6 +31,23 @@ impl Planner<'_> {
         }
     }
 
+    /// Says which settings of the members the newcomers get, and which they lack.
+    pub(super) fn compare_with_members(&mut self, newcomers: &[&Node]) {
+        for node in newcomers {
+            let name = &node.name;
+            let Outcome { carried, findings } =
+                self.settings.compare(self.view.inventory, node, &self.view.hosts[name]);
+            let (errors, warnings): (Vec<_>, _) =
+                findings.into_iter().partition(|it| it.severity == Severity::Error);
+            self.plan.refusals.extend(errors);
+            self.plan.warnings.extend(warnings);
+            if !carried.is_empty() {
+                let message = format!("{name} joins like the members, with {}", list(&carried));
+                self.plan.warnings.push(Finding::warning(message).about([name.clone()]));
+            }
+        }
+    }
+
     /// Waits for joins that run in the background.
     pub(super) fn finish_joins(&mut self) {
         let (view, membership) = (self.view, self.membership);
@@ -41,7 +60,7 @@ impl Planner<'_> {
                 None => Some(String::new()).filter(|_| host.facts.swarm_files.certificate.is_empty()),
                 Some(OnDisk { node_id, .. }) => Some(node_id).filter(|id| membership.by_id(id).is_some()),
             };
-            let action = match (advertise::choose(node, &host.facts.network), known) {
+            let action = match (self.settings.address(node, host), known) {
                 (Ok(own), Some(node_id)) => {
                     SwarmAction::FinishJoin { node_id, role: node.role, advertise: own.addr() }
                 }
@@ -80,7 +99,7 @@ impl Planner<'_> {
         let (name, membership, mut after) = (&node.name, self.membership, self.managers);
         self.check_disk(node)?;
         let role = self.parity.role(node);
-        let advertise = advertise::choose(node, &self.view.hosts[name].facts.network)?.addr();
+        let advertise = self.settings.address(node, &self.view.hosts[name])?.addr();
         let manager = membership.by_id(id).filter(|record| is_manager(record));
         let gives_up = manager.map(|record| Shift::loss(membership.answers(record)));
         for shift in gives_up.into_iter().chain((role == Role::Manager).then_some(Shift::Gain)) {

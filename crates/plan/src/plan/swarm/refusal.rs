@@ -7,6 +7,7 @@ use skep_inventory::model::NodeName;
 
 use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown, is_manager};
 use crate::cluster::obstacle::{self, why_unread};
+use crate::cluster::on_disk::ip;
 use crate::cluster::quorum::{Managers, Shift, quorum};
 use crate::cluster::remedy::{of_foreign, remedy};
 use crate::cluster::twins::{Duplicates, Identity, rival};
@@ -57,8 +58,7 @@ fn other_swarm(other: &Other, membership: &Membership) -> Finding {
 fn foreign(name: &NodeName, standing: &NodeStanding, membership: &Membership) -> Option<Finding> {
     let NodeStanding::Foreign { node_id, managers, .. } = standing else { return None };
     let mut ours = membership.records().filter(|node| is_manager(node)).map(|node| &node.addr);
-    let removed =
-        ours.any(|ip| managers.contains(&format!("{ip}:2377")) || managers.contains(&format!("[{ip}]:2377")));
+    let removed = ours.any(|own| managers.iter().any(|manager| ip(manager) == own));
     let message = if removed {
         format!("{name} still claims to be the member {node_id}, which our swarm has removed")
     } else {

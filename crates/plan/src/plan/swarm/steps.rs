@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipnet::IpNet;
 use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
+use crate::checks::member_settings::MemberSettings;
 use crate::cluster::TASK_HISTORY_LABEL;
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
@@ -38,6 +39,7 @@ pub struct SwarmPlan {
 pub(super) struct Planner<'a> {
     pub(super) view: &'a ClusterView<'a>,
     pub(super) membership: &'a Membership,
+    pub(super) settings: MemberSettings<'a>,
     /// The addresses that members advertise, and those that newcomers will advertise.
     pub(super) addresses: BTreeMap<NodeName, Address>,
     /// The managers after the steps so far.
@@ -69,6 +71,7 @@ fn steps_with(view: &ClusterView<'_>, parity: Parity) -> (SwarmPlan, Option<Pari
     let mut planner = Planner {
         view,
         membership,
+        settings: MemberSettings::of(view),
         addresses: BTreeMap::new(),
         managers: membership.managers(),
         parity,
@@ -129,7 +132,7 @@ impl<'a> Planner<'a> {
     fn choose_addresses(&mut self) {
         let (view, membership) = (self.view, self.membership);
         for node in self.newcomers() {
-            match advertise::choose(node, &view.hosts[&node.name].facts.network) {
+            match self.settings.address(node, &view.hosts[&node.name]) {
                 Ok(address) => drop(self.addresses.insert(node.name.clone(), address)),
                 Err(refusal) => self.plan.refusals.push(refusal),
             }
@@ -219,6 +222,7 @@ impl<'a> Planner<'a> {
             self.plan.warnings.extend(outsiders::warning(self.view.inventory, self.membership, roster));
         }
         self.options(roster);
+        self.compare_with_members(&newcomers);
         self.finish_joins();
         self.plan.warnings.extend(refusal::none_to_lose(before));
         self.remove_outsiders(roster, false);
