@@ -20,8 +20,14 @@ use skep_plan::rules::distribution;
 use skep_world::World;
 
 use super::deep::Deep;
+use super::open_steps::errors_of;
+use super::readiness::Readiness::{NotReady, Unknown};
+use super::readiness::{JOBS, Job};
 use super::services::Services;
-use super::{Check, CheckInput, Reach};
+use super::{Check, CheckInput, Reach, Report};
+
+/// Why a resource cannot be read that the test has not set up.
+const NOT_SET_UP: &str = "not set up";
 
 /// Audited hosts. They are healthy until a test changes them.
 ///
@@ -107,15 +113,17 @@ impl Audited {
     }
 
     /// What `skep up` would do. Resources that the test has not set up cannot be read.
-    fn plan(&self) -> Plan {
+    pub(crate) fn plan(&self) -> Plan {
         let mut world = self.world.clone();
         for node in &world.inventory.nodes {
             let Some(host) = world.hosts.get_mut(&node.name) else { continue };
             for key in desire::keys(&world.inventory, node, &Default::default()) {
-                host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", "not set up")));
+                host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", NOT_SET_UP)));
             }
         }
-        skep_plan::plan::make(&world.view())
+        let mut plan = skep_plan::plan::make(&world.view());
+        plan.problems.retain(|problem| !problem.message.contains(NOT_SET_UP));
+        plan
     }
 
     /// Gives the files of exports, mounts and drop-ins the texts that `skep up` writes.
@@ -137,19 +145,38 @@ impl Audited {
         self
     }
 
-    /// Runs a check.
-    pub(crate) fn verdicts(&self, check: &Check) -> Vec<Finding> {
-        let view = self.world.view();
-        let plan = self.plan();
-        let case = CheckInput {
-            plan: Some(&plan),
-            view: &view,
+    fn examined(&self, plan: &Plan, examine: fn(&CheckInput<'_>) -> Vec<Finding>) -> Vec<Finding> {
+        examine(&CheckInput {
+            plan: Some(plan),
+            view: &self.world.view(),
             unreachable: &self.unreachable,
             reach: self.reach.as_ref(),
             deep: self.deep.as_ref(),
             services: self.services.as_ref(),
-        };
-        let verdicts = (check.examine)(&case);
+        })
+    }
+
+    /// The whole audit, if `skep up` had this plan.
+    pub(crate) fn report_with(&self, plan: &Plan) -> Report {
+        let report = Report::new("home".to_owned(), Vec::new(), self.examined(plan, crate::examine));
+        Report { unreachable: self.unreachable.clone(), ..report }
+    }
+
+    /// Holds for each fault that a test plants.
+    fn assert_no_stopped_node_is_ready(&self, plan: &Plan) {
+        let report = self.report_with(plan);
+        for node in self.world.hosts.keys() {
+            let Some(error) = errors_of(plan, node).next() else { continue };
+            let is_stopped = |job: &Job| matches!(job.readiness(node, &report), NotReady | Unknown);
+            assert!(JOBS.iter().any(is_stopped), "{node} is ready, but `skep up` says: {}", error.message);
+        }
+    }
+
+    /// Runs a check.
+    pub(crate) fn verdicts(&self, check: &Check) -> Vec<Finding> {
+        let plan = self.plan();
+        self.assert_no_stopped_node_is_ready(&plan);
+        let verdicts = self.examined(&plan, check.examine);
         for verdict in &verdicts {
             let bad = verdict.severity <= Severity::Warning;
             let is_whole = !verdict.evidence.is_empty() && !verdict.remedy.is_empty();

@@ -233,6 +233,7 @@ pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     });
     let mut verdicts: Vec<_> = judged.collect();
     verdicts.iter_mut().for_each(|verdict| accepted::apply(&case.inventory().swarm.accepted, verdict));
+    open_steps::stops::add_unexplained(case, &mut verdicts);
     verdicts.sort_by_cached_key(|finding| {
         let needs_nothing = finding.severity == Severity::Note && finding.remedy.is_empty();
         let of_kernel = check(&finding.check).is_some_and(|check| check.family == Family::Kernel);

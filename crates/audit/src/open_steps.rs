@@ -1,6 +1,8 @@
 //! What `skep up` has left to do. The plan says this, so the audit does not compare it again. A check that is about
 //! one kind of step picks it from [`CheckInput::changes`], and reports it with [`open_step`].
 
+pub(super) mod stops;
+
 use skep_agent::resource::Change;
 use skep_base::words::count;
 use skep_inventory::model::NodeName;
@@ -15,9 +17,10 @@ pub(super) const OPEN_STEPS: Check = Check {
     family: Family::System,
     title: "`skep up` has nothing to change on the node",
     explanation: "The check makes the plan that `skep plan` shows, without stacks and plugins. Steps for a node \
-        are a note, because other checks say whether a difference does harm. It is also a note if the plan is \
-        refused, or cannot do something on the node. Hooks do not count. It is a warning if a login or the \
-        page of `skep serve` did not work when `skep up` last tried it.",
+        are a note, because other checks say whether a difference does harm. If the plan is refused, or \
+        cannot do something on the node, that is an error, unless another check has one for it. Hooks do not \
+        count. It is a warning if a login or the page of `skep serve` did not work when `skep up` last tried \
+        it.",
     examine,
 };
 
@@ -45,10 +48,14 @@ pub(super) fn open_step(change: &Change, state: impl Into<String>) -> Finding {
 /// The remedy if a host differs from the inventory, but the plan has no step for that.
 pub(super) const NO_STEP: &str = "`skep plan` shows why `skep up` cannot change this";
 
+/// The refusals and problems of a plan that are about this node, or about all.
+pub(super) fn errors_of<'p>(plan: &'p Plan, node: &'p NodeName) -> impl Iterator<Item = &'p Finding> {
+    let errors = plan.refusals.iter().chain(&plan.problems);
+    errors.filter(move |error| error.nodes.is_empty() || error.nodes.contains(node))
+}
+
 fn judge(plan: &Plan, node: &NodeName) -> Finding {
-    let concerns = |problem: &Finding| problem.nodes.is_empty() || problem.nodes.contains(node);
-    if !plan.refusals.is_empty() || plan.problems.iter().any(concerns) {
-        // The plan's own words may contain a machine-id, which no report shows.
+    if !plan.refusals.is_empty() || errors_of(plan, node).next().is_some() {
         let note = Finding::note("`skep up` cannot do all that the inventory wants");
         return note.seen("skep plan", "has errors").remedy("`skep plan` shows why");
     }

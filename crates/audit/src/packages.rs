@@ -8,7 +8,7 @@ use skep_base::words::list;
 use skep_inventory::model::EngineSource;
 use skep_plan::rules::{distribution, on_host, or_ok};
 
-use super::{Check, CheckInput, Family, Finding, InspectedHost};
+use super::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
 
 pub(super) const STATE: Check = Check {
     id: "packages-state",
@@ -44,9 +44,10 @@ pub(super) const SOURCES: Check = Check {
         and somebody also wrote docker.sources as in Docker's documentation (docker/for-linux#1349). The \
         check reads /etc/apt/sources.list and sources.list.d, in both formats. Different keys are an error. \
         They are only a warning if it is Docker's repository and the inventory installs the engine from \
-        there, because `skep up` then keeps only one entry. It is also a warning if there are no sources, or \
-        if none of their servers accepts a connection, or if the key of a source is missing.",
-    examine: |case| case.each(sources),
+        there, because `skep up` then keeps only one entry. Without any source, it is an \
+        error if `skep up` has to install something, and else a warning. It is also a warning if none of the \
+        servers accepts a connection, or if the key of a source is missing.",
+    examine: |case| case.each(|subject| sources(case, subject)),
 };
 
 pub(super) const UNATTENDED: Check = Check {
@@ -149,12 +150,14 @@ fn held(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     })
 }
 
-fn sources(subject: &InspectedHost<'_>) -> Vec<Finding> {
+fn sources(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     let sources = &subject.inspection.packages.sources;
     let place = "/etc/apt/sources.list.d";
     if sources.is_empty() {
+        let installs = |change: &Change| matches!(change, Change::Packages(step) if !step.install.is_empty());
+        let severity = if case.changes(subject).any(installs) { Severity::Error } else { Severity::Warning };
         return vec![
-            Finding::warning("apt has no sources, so nothing can be installed")
+            Finding::rated(severity, "apt has no sources, so nothing can be installed")
                 .seen(place, "no entry here or in /etc/apt/sources.list")
                 .remedy("write the distribution's sources to /etc/apt/sources.list: see `man sources.list`"),
         ];

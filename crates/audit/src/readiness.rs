@@ -4,6 +4,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::{Finding, Severity};
 
 use crate::Report;
+use crate::open_steps::OPEN_STEPS;
 
 /// Something that a node may have to do.
 #[derive(Debug)]
@@ -22,6 +23,7 @@ const DOCKER: &[&str] = &[
     "disk-space",
     "hardware",
     "packages-state",
+    "packages-held",
     "apt-sources",
     "cgroup",
     "kernel-necessary",
@@ -40,7 +42,10 @@ const DOCKER: &[&str] = &[
 ];
 
 const SWARM: &[&str] = &[
+    OPEN_STEPS.id,
     "clock",
+    "hostname",
+    "machine-id",
     "unique-address",
     "engine-id",
     "kernel-swarm",
@@ -77,10 +82,13 @@ const NFS_SERVER: &[&str] = &[
 
 const NFS_CLIENT: &[&str] = &["kernel-nfs-client", "nfs-mounts", "nfs-used", "nfs-answers"];
 
+/// A member needs all that Docker needs.
+pub(crate) const SWARM_JOB: Job = Job { title: "swarm", checks: &[DOCKER, SWARM], needed_by: None };
+
 /// The columns of the answer.
 pub const JOBS: [Job; 4] = [
     Job { title: "Docker", checks: &[DOCKER], needed_by: None },
-    Job { title: "swarm", checks: &[DOCKER, SWARM], needed_by: None },
+    SWARM_JOB,
     Job { title: "NFS server", checks: &[NFS_SERVER], needed_by: Some(NFS_SERVER[0]) },
     Job { title: "NFS client", checks: &[NFS_CLIENT], needed_by: Some(NFS_CLIENT[0]) },
 ];
@@ -88,7 +96,7 @@ pub const JOBS: [Job; 4] = [
 /// Whether a node can do a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Readiness {
-    /// No error is in the way. `skep up` may still have to set it up.
+    /// No error is in the way, of the audit or of the plan. `skep up` may still have to set it up.
     Ready,
     /// An error is in the way.
     NotReady,
@@ -104,19 +112,38 @@ impl Job {
         if report.unreachable.contains_key(node) {
             return Readiness::Unknown;
         }
-        let concerns = |finding: &&Finding| {
-            let is_about_node = finding.nodes.is_empty() || finding.nodes.contains(node);
-            is_about_node && self.checks.iter().any(|ids| ids.contains(&finding.check.as_str()))
-        };
-        let verdicts = Vec::from_iter(report.verdicts.iter().filter(concerns));
-        let has = |severity| verdicts.iter().any(|finding| finding.severity == severity);
+        if self.errors(node, &report.verdicts).next().is_some() {
+            return Readiness::NotReady;
+        }
+        let own = Vec::from_iter(self.verdicts(node, &report.verdicts));
+        if self.needed_by.is_some_and(|id| own.iter().all(|finding| finding.check != id)) {
+            return Readiness::NotNeeded;
+        }
+        // An error that only the plan has for this node may be about any job.
+        let of_plan =
+            report.verdicts.iter().filter(|it| it.check == OPEN_STEPS.id && it.nodes.contains(node));
+        let has =
+            |severity| own.iter().copied().chain(of_plan.clone()).any(|finding| finding.severity == severity);
         if has(Severity::Error) {
             return Readiness::NotReady;
         }
-        if self.needed_by.is_some_and(|id| verdicts.iter().all(|finding| finding.check != id)) {
-            return Readiness::NotNeeded;
-        }
-        if has(Severity::Unknown) || verdicts.is_empty() { Readiness::Unknown } else { Readiness::Ready }
+        if has(Severity::Unknown) || own.is_empty() { Readiness::Unknown } else { Readiness::Ready }
+    }
+
+    /// The errors of its own checks that keep a node from this job.
+    pub(crate) fn errors<'v>(
+        &'v self,
+        node: &'v NodeName,
+        all: &'v [Finding],
+    ) -> impl Iterator<Item = &'v Finding> {
+        self.verdicts(node, all).filter(|finding| finding.severity == Severity::Error)
+    }
+
+    fn verdicts<'v>(&'v self, node: &'v NodeName, all: &'v [Finding]) -> impl Iterator<Item = &'v Finding> {
+        all.iter().filter(move |finding| {
+            let is_about_node = finding.nodes.is_empty() || finding.nodes.contains(node);
+            is_about_node && self.checks.iter().any(|ids| ids.contains(&finding.check.as_str()))
+        })
     }
 }
 

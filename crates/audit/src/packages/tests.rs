@@ -123,7 +123,7 @@ fn sources_that_contradict_each_other() {
         unsigned.verdicts(&SOURCES)[0].remedy[0]
             .contains("one of the entries in /etc/apt/sources.list.d/docker.list")
     );
-    assert_eq!(from(&[]).all(&SOURCES), ["warning n1: apt has no sources, so nothing can be installed"]);
+    assert_eq!(from(&[]).all(&SOURCES), ["error n1: apt has no sources, so nothing can be installed"]);
 }
 
 #[test]

@@ -88,7 +88,9 @@ fn only_what_is_to_go_may_go() {
     let done: Vec<_> = log.lines().filter(|line| !line.contains("--simulate")).collect();
     assert_eq!(done.len(), 1, "{log}");
     assert!(
-        done[0].ends_with("--allow-change-held-packages --ignore-hold -- docker.io containerd.io- docker-ce- runc-"),
+        done[0].ends_with(
+            "--allow-change-held-packages --ignore-hold -- docker.io containerd.io- docker-ce- runc-"
+        ),
         "{log}"
     );
 }
