@@ -35,9 +35,9 @@ pub(in crate::facts) fn read_ipv6_defaults(host: &Host) -> Vec<Route> {
     table.lines().filter_map(ipv6).filter(|route| route.is_default() && route.link != "lo").collect()
 }
 
-/// The main routing table of IPv4.
+/// The main routing table of IPv4. Routes such as `unreachable` and `blackhole` have no interface, and are left out.
 pub(in crate::facts) fn read_ipv4(host: &Host) -> Vec<Route> {
-    text(host, "/proc/net/route").lines().skip(1).filter_map(ipv4).collect()
+    text(host, "/proc/net/route").lines().skip(1).filter_map(ipv4).filter(|route| route.link != "*").collect()
 }
 
 /// Reads a line of `/proc/net/route`. Its addresses are hexadecimal numbers in the computer's own byte order.
@@ -80,7 +80,8 @@ mod tests {
                 "/proc/net/route",
                 "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n\
                  host0\t00000000\t018310AC\t0003\t0\t0\t0\t00000000\t0\t0\t0\n\
-                 host0\t008310AC\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\nbroken\n",
+                 host0\t008310AC\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n\
+                 *\t000012C6\t00000000\t0201\t0\t0\t0\t0000FEFF\t0\t0\t0\nbroken\n",
             ),
             (
                 "/proc/net/ipv6_route",
