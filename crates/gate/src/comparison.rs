@@ -227,7 +227,7 @@ impl<'a> Comparison<'a> {
     ) -> Standing {
         let name = promise.service.name();
         let was_stopped = |task: &Task| self.was_stopped(promise, task, swarm);
-        let replicas = promise.replicas(&running_tasks(service, swarm));
+        let replicas = promise.replicas(&running_tasks(service, swarm), swarm);
         let recovery = recovery(service, swarm, replicas, was_stopped);
         if recovery == Recovery::Unreported && now < REPORT {
             return Standing::Open;

@@ -99,14 +99,17 @@ impl Promises {
 
 impl Promise {
     /// How many replicas have to run, if these tasks do.
-    pub(crate) fn replicas(&self, running: &[&Task]) -> usize {
+    pub(crate) fn replicas(&self, running: &[&Task], swarm: &SwarmSnapshot) -> usize {
         let is_on_new_node = |task: &&&Task| self.tasks.iter().all(|old| old.node_id() != task.node_id());
         match self.fate {
             Fate::Fewer => 1,
             Fate::Starts => self.tasks.len() + 1,
-            // A task on a node that has come back does not replace a task on another node.
+            // A task on a node that has come back does not replace a task on another node. Nor does a node
+            // on which the service has failed before have to replace a drained one.
             Fate::Replaced if self.service.spec().is_global() => {
-                self.tasks.len() + running.iter().filter(is_on_new_node).count()
+                let is_drained = |task: &&Task| swarm.member_of(task).is_some_and(Member::is_drained);
+                self.tasks.iter().filter(|task| !is_drained(task)).count()
+                    + running.iter().filter(is_on_new_node).count()
             }
             _ => self.tasks.len(),
         }

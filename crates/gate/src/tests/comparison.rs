@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use skep_docker::{SwarmSnapshot, read_all};
+use skep_docker::{Availability, SwarmSnapshot, read_all};
 
 use crate::promises::Fate;
 use crate::{Comparison, Expectations, Moment, Next};
@@ -112,6 +112,24 @@ fn a_global_service_needs_its_task_on_each_node_that_had_one() {
         comparison.judge(&after, Duration::ZERO);
         assert_eq!(comparison.judge(&after, Duration::from_secs(9)) == Next::Over(Vec::new()), is_over);
     }
+}
+
+#[test]
+fn a_global_service_may_go_on_failing_on_one_node_while_another_is_drained() {
+    let global = |tasks: &[Value]| {
+        let mut swarm = swarm(&json!({}), tasks);
+        swarm.services[0].edit(|json| json["Spec"]["Mode"] = json!({"Global": {}}));
+        swarm
+    };
+    let rejected = task(2, "n3", "running rejected no network");
+    let expected =
+        Expectations { fates: [("web".to_owned(), Fate::Replaced)].into(), ..Expectations::default() };
+    let promises = expected.promises(&global(&[task(1, "n2", "running running"), rejected.clone()]));
+    let mut after = global(&[task(1, "n2", "shutdown shutdown"), rejected]);
+    after.members[0].set_availability(Availability::Drain);
+    let no_nodes = BTreeSet::new();
+    let mut comparison = Comparison::new(&promises, Moment::NodeIsAway, &no_nodes);
+    assert_eq!(comparison.judge(&after, Duration::ZERO), Next::Over(Vec::new()));
 }
 
 #[test]
