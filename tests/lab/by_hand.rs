@@ -8,6 +8,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_leader_without_an_advertised_address_is_adopted", leader_without_address),
         ("an_engine_that_has_started_before_its_certificate_is_restarted", early_start),
         ("a_manager_leaves_with_a_partner", removed_manager),
+        ("what_a_new_node_has_in_the_way_is_named_before_it_joins", in_the_way),
     ]
 }
 
@@ -112,4 +113,33 @@ fn early_start() {
     confirmed(&bench, "up").exits(0).never("swarm recover");
     bench.on("n1", "docker config inspect kept");
     bench.skep(&["status"]).exits(0);
+}
+
+fn in_the_way() {
+    let bench = &Bench::with_engine("in-the-way", 2);
+    bench.on(
+        "n1",
+        "docker swarm init --default-addr-pool 198.19.0.0/16; docker network create -d overlay app",
+    );
+    bench.inventory(&[("n1", "manager")], "");
+    take_over(bench);
+    let stray_unit = "systemctl stop docker.socket docker containerd
+        sed s,/usr/bin/containerd,/usr/local/bin/containerd, /lib/systemd/system/containerd.service >/etc/systemd/system/containerd.service";
+    bench.on("n2", "ip route add unreachable 198.19.0.0/16 metric 9999; docker network create --subnet 198.19.1.0/24 old");
+    bench.on("n2", "ip link add vx0 type vxlan external dstport 4789; ip link set vx0 up");
+    bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
+    bench
+        .skep(&["audit"])
+        .prints("vx0 of n2 keeps 4789/udp")
+        .prints("no task of the overlay network app starts here");
+    confirmed(bench, "up").exits(6).prints("n2 has a network of Docker there").prints("`ip link delete vx0`");
+    bench.on("n2", "ip link delete vx0");
+
+    bench.on("n2", &format!("docker network rm old; {stray_unit}"));
+    bench.skep(&["audit"]).prints("starts /usr/local/bin/containerd, which does not exist");
+    bench.on(
+        "n2",
+        "sed -i s,/usr/local/bin,/usr/bin, /etc/systemd/system/containerd.service; systemctl daemon-reload",
+    );
+    confirmed(bench, "up").exits(0);
 }

@@ -50,7 +50,8 @@ fn unreached() {
 
 /// Errors of these checks, with their nodes. The lab's kernel may lack what others want.
 pub(crate) fn errors(run: &Run) -> Vec<String> {
-    const CHECKS: &[&str] = &["ports", "port-holders", "overlay-ipv6", "engine-pools"];
+    const CHECKS: &[&str] =
+        &["ports", "port-holders", "overlay-ipv6", "engine-pools", "swarm-settings", "open-steps"];
     let report = run.events().into_iter().find(|event| event["event"] == "audit").expect("a report");
     let is_error = |verdict: &&Value| {
         verdict["severity"] == "error" && CHECKS.contains(&verdict["check"].as_str().expect("a name"))

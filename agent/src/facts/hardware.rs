@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::engine::setup::{Command, broken_runtime};
 use super::inspection::nfs::declared::{self, Declared};
 use super::links::Links;
 use super::member_network::MemberNetwork;
@@ -31,6 +32,9 @@ pub struct Hardware {
     /// Which of its interfaces its swarm uses.
     #[serde(default, skip_serializing_if = "is_default")]
     pub member: MemberNetwork,
+    /// The command of a unit of containerd that cannot start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broken_runtime: Option<Command>,
 }
 
 /// A disk that a host should mount.
@@ -95,6 +99,7 @@ impl Hardware {
                 .collect(),
             failing: failing::of_disks(host),
             links: Links::read(host),
+            broken_runtime: broken_runtime(host),
             // It is read once the engine has said where its data are.
             member: MemberNetwork::default(),
             replugged: devices::stale(host).into_iter().map(|(_, path)| path).collect(),

@@ -20,6 +20,8 @@ pub struct Links {
     pub is_ipv6_host: bool,
     /// The interfaces whose IPv6 default route ends as soon as the kernel forwards IPv6, because `accept_ra` is 1.
     pub advertised_to: Vec<String>,
+    /// The VXLAN interfaces that do not share their port with those of overlay networks, each with that port.
+    pub exclusive_vxlans: Vec<(String, u16)>,
 }
 
 /// A bridge that is not Docker's.
@@ -52,7 +54,13 @@ impl Links {
         advertised_to.retain(|link| is_ipv6_host && setting(link, "accept_ra") == "1");
         advertised_to.sort();
         advertised_to.dedup();
-        Self { bridges: bridges(host), ipv6_defaults, is_ipv6_host, advertised_to }
+        Self {
+            bridges: bridges(host),
+            ipv6_defaults,
+            is_ipv6_host,
+            advertised_to,
+            exclusive_vxlans: exclusive_vxlans(host),
+        }
     }
 }
 
@@ -87,6 +95,27 @@ fn bridges(host: &Host) -> Vec<Bridge> {
         Forwarding::Passes
     };
     names.into_iter().map(|name| Bridge { forwarding: forwarding(&name), name }).collect()
+}
+
+/// Runs no program on a host without VXLAN interfaces. Docker keeps its own in other namespaces.
+fn exclusive_vxlans(host: &Host) -> Vec<(String, u16)> {
+    let is_vxlan =
+        |name: &String| value(host, &format!("/sys/class/net/{name}/uevent")).contains("DEVTYPE=vxlan");
+    if !names_in(host, "/sys/class/net").iter().any(is_vxlan) {
+        return Vec::new();
+    }
+    let listed =
+        host.run_within(Duration::from_secs(5), "ip", &["-d", "-o", "link", "show", "up", "type", "vxlan"]);
+    listed.iter().flat_map(|output| output.stdout.lines()).filter_map(exclusive_vxlan).collect()
+}
+
+/// Reads a line of `ip -d -o link`. Interfaces share a socket only if they receive packets in the same way.
+fn exclusive_vxlan(line: &str) -> Option<(String, u16)> {
+    const OTHER_WAYS: [&str; 4] = ["external", "gbp", "gpe", "remcsumrx"];
+    let words = Vec::from_iter(line.split_whitespace());
+    let port = words.windows(2).find(|pair| pair[0] == "dstport")?[1].parse().ok()?;
+    let name = words.get(1)?.trim_end_matches(':').to_owned();
+    words.iter().any(|word| OTHER_WAYS.contains(word)).then_some((name, port))
 }
 
 fn rules(host: &Host, program: &str) -> Option<String> {
@@ -137,5 +166,14 @@ mod tests {
         let files = folders.map(|folder| format!("/sys/class/net/{folder}/file"));
         let (_root, host) = host(&files.each_ref().map(|file| (file.as_str(), "")));
         assert_eq!(bridges(&host), [Bridge { name: "br0".to_owned(), forwarding: Forwarding::Passes }]);
+    }
+
+    #[test]
+    fn only_a_vxlan_interface_of_another_kind_keeps_its_port() {
+        let line = |kind| {
+            format!("7: vx0: <BROADCAST,UP> mtu 1500 \\    vxlan {kind} srcport 0 0 dstport 4789 ttl auto")
+        };
+        assert_eq!(exclusive_vxlan(&line("external id 0")), Some(("vx0".to_owned(), 4789)));
+        assert_eq!(exclusive_vxlan(&line("id 42")), None);
     }
 }

@@ -207,6 +207,7 @@ impl Draft {
             keys.extend(
                 advertised
                     .filter(|it| !it.is_empty() && *it != member.login.host)
+                    .filter(|it| !it.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback()))
                     .map(|it| ("advertise", raw(it))),
             );
             keys.push(("labels", Part::map(labels.to_vec())));

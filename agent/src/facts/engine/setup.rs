@@ -161,6 +161,14 @@ fn command(host: &Host, lines: &[Line], words: &[String]) -> Option<Command> {
     Some(Command { file, program: program.into(), exists, hosts })
 }
 
+/// The command of containerd's unit, if its program is missing and no package brings it. An installation from an archive
+/// leaves such a unit, which hides that of the package.
+pub(in crate::facts) fn broken_runtime(host: &Host) -> Option<Command> {
+    let lines = order::lines_of(host, "containerd.service");
+    let command = command(host, &lines, &order::started_with(&lines))?;
+    (!command.exists && command.program != Path::new("/usr/bin/containerd")).then_some(command)
+}
+
 /// The words of `DOCKER_OPTS` in a file of assignments.
 fn options_of(environment: &str) -> Vec<String> {
     let values = super::super::system::assignments(environment);

@@ -3,7 +3,7 @@
 use skep_agent::facts::port_holders::{PortHolders, Program};
 use skep_plan::cluster::data_path::GOSSIP;
 use skep_plan::cluster::membership::NodeStanding;
-use skep_plan::rules::or_ok;
+use skep_plan::rules::{or_ok, vxlan};
 
 use crate::reach::{PortOwner, hold};
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
@@ -17,7 +17,8 @@ pub(crate) const HOLDERS: Check = Check {
         `--data-path-port`. If another program has one of these ports, the node joins and is ready, but its \
         containers cannot reach those of other nodes. MetalLB's speaker and Serf use 7946, too. The check \
         reads `/proc/net/tcp` and `/proc/net/udp`, and which programs own these sockets. Another program at \
-        such a port is an error. So is a member whose engine does not listen on 7946.",
+        such a port is an error. So is a VXLAN interface that cannot share it, and a member whose engine \
+        does not listen on 7946.",
     examine,
 };
 
@@ -32,6 +33,9 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         let Some(holders) = reach.holders.get(name) else { return Vec::new() };
         let ports: Vec<_> = holders.iter().map(|holders| holders.port).collect();
         let taken = holders.iter().filter_map(|port| judge(subject, port, is_member));
+        let of_kernel = vxlan::takes_port(case.view, name, subject.host);
+        let taken =
+            taken.chain(of_kernel.map(|error| error.seen("ip -d link show type vxlan", "has the same port")));
         or_ok(taken, || Finding::ok(format!("no other program has {}", skep_base::words::list(&ports))))
     })
 }

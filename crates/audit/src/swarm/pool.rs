@@ -2,6 +2,7 @@
 
 use ipnet::IpNet;
 use skep_base::subnets::Purpose;
+use skep_docker::Network;
 use skep_inventory::model::Swarm;
 use skep_plan::cluster::advertise;
 use skep_plan::rules::pools;
@@ -9,7 +10,7 @@ use skep_stack::networks::too_full;
 
 use super::super::engine::addresses;
 use super::super::network::neighbour;
-use crate::{Check, CheckInput, Family, Finding};
+use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 /// Room for fewer overlay networks than this is used up soon: `ingress` is one, and each stack creates its own.
 const FEW: u64 = 16;
@@ -22,19 +23,36 @@ pub(crate) const POOL: Check = Check {
         `swarm.address_pool` says otherwise. The pool is fixed when the swarm is created. A container cannot \
         reach a machine whose address lies in its own overlay network. It is an error if the first overlay \
         network (that of `ingress`) overlaps the nodes' own network, because published ports fail at once, \
-        and if `default-address-pools` of an engine overlaps its first 256 networks. \
+        and if `default-address-pools` of an engine overlaps its first 256 networks, and if a node's own \
+        network of Docker has the subnet of an overlay network. \
         It is a warning if a node is elsewhere in the pool, because a later network will hide it. It is also \
         a warning if a router, a name server, or another network that a node has a route to lies in one of \
         the first 256 networks, or if there is room for fewer than 16 networks, or if a network has too few \
         addresses for its tasks. The check uses the pool of \
         the swarm, or the one that the inventory wants for a new swarm. It reads the addresses of all nodes, \
         and the routes and name servers of each host.",
-    examine: |case| [pool(case), full_networks(case)].concat(),
+    examine: |case| [pool(case), full_networks(case), taken_subnets(case)].concat(),
 };
 
 fn full_networks(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(swarm) = case.swarm() else { return Vec::new() };
     swarm.networks.iter().filter_map(|network| too_full(network, swarm.specs(), &swarm.members)).collect()
+}
+
+/// An engine refuses a task of an overlay network whose subnet it has given to a bridge: "Pool overlaps".
+fn taken_subnets(case: &CheckInput<'_>) -> Vec<Finding> {
+    let Some(swarm) = case.swarm() else { return Vec::new() };
+    let taken = |subject: &InspectedHost<'_>, network: &Network| {
+        let mut subnets = network.subnets().into_iter().filter_map(|subnet| subnet.parse().ok());
+        let (bridge, who) = subnets.find_map(|subnet| pools::bridge_in(subject.facts(), &subnet))?;
+        let name = network.name();
+        let message =
+            format!("no task of the overlay network {name} starts here, because another network has {who}");
+        let error = Finding::error(message).seen(format!("the network {name}"), network.subnets().join(", "));
+        Some(error.remedy(pools::bridge_remedy(&subject.node.name, &bridge)))
+    };
+    let overlays = || swarm.networks.iter().filter(|network| network.is_overlay());
+    case.each(|subject| Vec::from_iter(overlays().filter_map(|network| taken(subject, network))))
 }
 
 fn pool(case: &CheckInput<'_>) -> Vec<Finding> {

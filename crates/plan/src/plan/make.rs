@@ -19,7 +19,7 @@ use crate::cluster::twins::Identity;
 use crate::cluster::{ClusterView, Finding, Severity, open_hosts};
 use crate::plan::swarm::{old_inventory, steps};
 use crate::plan::{Action, PhaseName, Plan, Step};
-use crate::rules::{architecture, kernel, moved, pools, source_address};
+use crate::rules::{architecture, kernel, moved, pools, source_address, vxlan};
 
 /// What makes a plan, in this order. Each pass sees the steps of those before it.
 const PASSES: &[fn(&ClusterView<'_>, &mut Draft)] = &[
@@ -78,6 +78,7 @@ pub fn make(view: &ClusterView<'_>) -> Plan {
 fn refuse_unfit_hosts(view: &ClusterView<'_>, draft: &mut Draft) {
     draft.plan.refusals.extend(validate::refusals(view));
     draft.plan.refusals.extend(pools::refusal(view));
+    draft.plan.refusals.extend(vxlan::refusals(view));
     draft.plan.refusals.extend(super::dropbear::refusals(view));
 }
 

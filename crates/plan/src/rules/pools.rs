@@ -7,6 +7,7 @@ use ipnet::{IpNet, Ipv4Net};
 use serde_json::Value;
 use skep_agent::facts::Facts;
 use skep_agent::facts::inspection::network::Route;
+use skep_agent::facts::links::is_dockers_bridge;
 use skep_base::subnets::{Purpose, Taken, overlap, v4};
 use skep_base::words::list;
 use skep_inventory::model::{Node, NodeName, Swarm};
@@ -103,6 +104,27 @@ pub(crate) fn in_the_way_of_gateway(facts: &Facts, subnet: &Ipv4Net) -> Option<S
 pub(crate) fn hidden_by_overlays(facts: &Facts, pool: &[String]) -> Option<String> {
     let used = Vec::from_iter(pool.iter().filter_map(|net| Some(first_networks(&net.parse().ok()?))));
     neighbours(facts).find(|(net, _)| used.iter().any(|used| overlap(net, used))).map(|(_, who)| who)
+}
+
+/// The bridge of one of a host's Docker networks that lies at the beginning of a swarm's address pool, and words for it.
+pub(crate) fn bridges_among_overlays(facts: &Facts, pool: &[String]) -> Option<(String, String)> {
+    pool.iter().find_map(|net| bridge_in(facts, &first_networks(&net.parse().ok()?)))
+}
+
+/// The bridge of one of a host's Docker networks that overlaps a subnet, and words for it.
+pub fn bridge_in(facts: &Facts, subnet: &Ipv4Net) -> Option<(String, String)> {
+    direct(facts).filter(|route| is_dockers_bridge(&route.link)).find_map(|route| {
+        let (net, who) = named_network(route)?;
+        overlap(&net, subnet).then(|| (route.link.clone(), who))
+    })
+}
+
+/// The help for such a bridge. Docker names it after the ID of its network.
+pub fn bridge_remedy(node: &NodeName, bridge: &str) -> String {
+    let network = bridge.strip_prefix("br-").unwrap_or(if bridge == "docker0" { "bridge" } else { bridge });
+    format!(
+        "give that network another subnet; `docker network inspect {network}` on {node} shows its name and its containers"
+    )
 }
 
 /// The first 256 networks of the usual size. Few swarms have more overlay networks.

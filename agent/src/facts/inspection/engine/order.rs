@@ -31,10 +31,15 @@ impl Line {
     }
 }
 
-/// All lines of the unit and its drop-ins that matter here, in systemd's order.
+/// The lines of the engine's unit.
 pub(in crate::facts) fn lines(host: &Host) -> Vec<Line> {
-    let unit = FOLDERS.iter().map(|folder| format!("{folder}/{UNIT}")).find(|path| host.path(path).is_file());
-    let folders: Vec<_> = FOLDERS.iter().map(|folder| format!("{folder}/{UNIT}.d")).collect();
+    lines_of(host, UNIT)
+}
+
+/// All lines of a unit and its drop-ins that matter here, in systemd's order.
+pub(in crate::facts) fn lines_of(host: &Host, name: &str) -> Vec<Line> {
+    let unit = FOLDERS.iter().map(|folder| format!("{folder}/{name}")).find(|path| host.path(path).is_file());
+    let folders: Vec<_> = FOLDERS.iter().map(|folder| format!("{folder}/{name}.d")).collect();
     let files = unit.into_iter().chain(drop_ins(host, &folders));
     files.flat_map(|file| parse(&text(host, &file), Path::new(&file))).collect()
 }

@@ -5,8 +5,10 @@
 //! and the network `ingress` need no row: they are part of the swarm's state, and depend on nothing of a host.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use skep_agent::facts::engine::DATA_PATH_PORT;
+use skep_agent::facts::links::is_dockers_bridge;
 use skep_base::words::list;
 use skep_inventory::model::{Inventory, Node, Role};
 
@@ -111,9 +113,34 @@ fn advertised_address(
     members: &MemberSettings<'_>,
     Newcomer { node, host, .. }: &Newcomer<'_>,
 ) -> Option<Verdict> {
+    if let Some(hidden) = members.members.iter().find_map(|member| hidden_manager(member, node)) {
+        return Some(Verdict::Unfit(hidden));
+    }
     let address = members.address(node, host).ok()?;
     (advertise::choose(node, &host.facts.network) != Ok(address))
         .then(|| Verdict::Gets(address.addr().to_string()))
+}
+
+/// The error if a manager advertises an address that each host has for itself.
+fn hidden_manager(member: &Host, newcomer: &Node) -> Option<Finding> {
+    let address: IpAddr =
+        member.engine().filter(|engine| engine.swarm.control)?.swarm.node_addr.parse().ok()?;
+    let is_on_bridge =
+        member.facts.network.iter().any(|link| link.has(address) && is_dockers_bridge(&link.name));
+    if !address.is_loopback() && !is_on_bridge {
+        return None;
+    }
+    let (manager, name) = (&member.facts.system.hostname, &newcomer.name);
+    let message = format!(
+        "the manager {manager} advertises {address}, which {name} cannot reach: only its own host has it"
+    );
+    let own = advertise::own(&member.facts.network)
+        .next()
+        .map_or("ADDRESS".to_owned(), |own| own.addr().to_string());
+    let help = format!(
+        "write `advertise: {own}` to that manager in the inventory, and run `skep up` before you add {name}"
+    );
+    Some(Finding::of(name, message, help))
 }
 
 fn listen_value(members: &MemberSettings<'_>) -> Option<String> {
@@ -157,6 +184,18 @@ fn data_path_port_value(members: &MemberSettings<'_>) -> Option<String> {
 
 fn address_pool(members: &MemberSettings<'_>, Newcomer { node, host, .. }: &Newcomer<'_>) -> Option<Verdict> {
     let pool = &members.cluster?.address_pool;
+    if let Some((bridge, who)) = pools::bridges_among_overlays(&host.facts, pool) {
+        let message = format!(
+            "overlay networks come from {}, and {} has a network of Docker there, {who}: no task of an overlay network with that subnet starts on it",
+            list(pool),
+            node.name
+        );
+        return Some(Verdict::Differs(Finding::of(
+            &node.name,
+            message,
+            pools::bridge_remedy(&node.name, &bridge),
+        )));
+    }
     let hidden = |host: &Host| pools::hidden_by_overlays(&host.facts, pool);
     let who = hidden(host)?;
     // The audit reports what concerns the members too.

@@ -138,3 +138,26 @@ fn what_skep_does_not_carry_over_is_named() {
     drained.node_mut("n3").role = Role::Manager;
     assert_eq!(said(&drained), "all managers are drained, but n3 will run tasks");
 }
+
+#[test]
+fn nobody_joins_a_manager_at_an_address_that_each_host_has() {
+    for address in ["172.17.0.1", "127.0.0.1"] {
+        let mut world = world();
+        world.facts_mut("n1").network.push(interface("docker0", &["172.17.0.1/16"]));
+        world.engine_view("n1").node_addr = address.to_owned();
+        let refusal = steps(&world.view()).refusals.remove(0);
+        assert!(
+            refusal.message.contains(&format!("advertises {address}, which n3 cannot reach")),
+            "{refusal:?}"
+        );
+        assert!(refusal.help().starts_with("write `advertise: 192.168.2.1`"), "{refusal:?}");
+    }
+}
+
+#[test]
+fn a_newcomer_without_room_for_its_bridges_is_refused() {
+    let mut world = world();
+    let of_vpn = [route([172, 16, 0, 0], 12, "tun0"), route([192, 168, 0, 0], 16, "tun0")];
+    world.facts_mut("n3").surroundings.routes.extend(of_vpn);
+    assert!(steps(&world.view()).refusals[0].message.contains("cannot make its bridges"));
+}

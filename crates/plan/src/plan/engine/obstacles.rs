@@ -91,12 +91,14 @@ fn obstacles(view: &ClusterView<'_>, host: &Host, steps: &[&Step]) -> Vec<Obstac
     let masked = setup.masked.iter().map(|unit| skep_agent::resource::unit::masked(unit));
     let shim = shim(host, steps);
     let program = setup.command.as_ref().and_then(|command| program(command, coming(host, steps)));
+    let runtime = host.facts.surroundings.hardware.broken_runtime.as_ref().map(runtime);
     let listening = listening(&hosts(view, host), setup.command.as_ref());
     let options = setup.options_link.as_deref().filter(|_| steps.iter().any(|step| writes_options(step)));
     let options = options.map(link).into_iter().chain(feature(host, steps)).chain(unfit_root(host, steps));
     let options = options.map(|problem| Obstacle { stops: Stops::Options, problem });
     let twice = also_a_flag(view, host);
-    masked.chain(shim).chain(program).chain(listening).map(start).chain(options).chain(twice).collect()
+    let of_start = masked.chain(shim).chain(program).chain(runtime).chain(listening);
+    of_start.map(start).chain(options).chain(twice).collect()
 }
 
 /// Reports the package with podman's `docker` command, because no engine can be installed beside it.
@@ -157,6 +159,17 @@ fn program(command: &Command, coming: Option<&str>) -> Option<Problem> {
         format!("{fix} `ExecStart=` in {file}, or remove the file"),
     );
     (!will_be).then_some(Problem { message, help })
+}
+
+/// Reports a unit of containerd whose program does not exist. An engine waits for that unit.
+fn runtime(Command { file, program, .. }: &Command) -> Problem {
+    let (file, program) = (file.display(), program.display());
+    Problem {
+        message: format!("{file} starts {program}, which does not exist, and the engine needs containerd"),
+        help: format!(
+            "write `/usr/bin/containerd` after `ExecStart=` in {file}, and run `systemctl daemon-reload`"
+        ),
+    }
 }
 
 /// The `hosts` that daemon.json will have after the run; empty if there are none.

@@ -11,6 +11,7 @@ use crate::cluster::{Finding, Severity, disk, early_start};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
+use crate::rules::pools::{self, Trouble};
 
 impl Planner<'_> {
     /// Joins the newcomers that should have this role.
@@ -39,13 +40,22 @@ impl Planner<'_> {
                 self.settings.compare(self.view.inventory, node, &self.view.hosts[name]);
             let (errors, warnings): (Vec<_>, _) =
                 findings.into_iter().partition(|it| it.severity == Severity::Error);
-            self.plan.refusals.extend(errors);
+            let lacks_bridges = self.lacks_bridges(node);
+            self.plan.refusals.extend(errors.into_iter().chain(lacks_bridges));
             self.plan.warnings.extend(warnings);
             if !carried.is_empty() {
                 let message = format!("{name} joins like the members, with {}", list(&carried));
                 self.plan.warnings.push(Finding::warning(message).about([name.clone()]));
             }
         }
+    }
+
+    /// The error if a newcomer's engine finds no subnet for `docker_gwbridge`. It would join, and start no task.
+    fn lacks_bridges(&self, node: &Node) -> Option<Finding> {
+        let host = &self.view.hosts[&node.name];
+        let bridge = self.settings.join_options(node, host).gateway_bridge;
+        let (trouble, finding) = pools::of_engine(self.view, &node.name, host)?;
+        (trouble == Trouble::NoNetwork && bridge.is_none_or(|it| it.subnets.is_empty())).then_some(finding)
     }
 
     /// Waits for joins that run in the background.
