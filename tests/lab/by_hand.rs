@@ -133,7 +133,17 @@ fn in_the_way() {
         .prints("vx0 of n2 keeps 4789/udp")
         .prints("no task of the overlay network app starts here");
     confirmed(bench, "up").exits(6).prints("n2 has a network of Docker there").prints("`ip link delete vx0`");
-    bench.on("n2", "ip link delete vx0");
+    bench.on("n2", "ip link delete vx0; iptables-legacy -P FORWARD DROP");
+    bench.skep(&["plan"]).prints("iptables-legacy drops the packets of containers on n2");
+    bench.skep(&["audit"]).prints("`iptables-legacy -P FORWARD ACCEPT`").prints("[ip-forwarding]");
+    bench.on("n2", "iptables-legacy -P FORWARD ACCEPT");
+    bench.skep(&["audit", "-v"]).never("iptables-legacy drops").prints("reaches unpublished ports");
+    bench.on(
+        "n2",
+        "update-alternatives --set iptables /usr/sbin/iptables-legacy; iptables-nft -P FORWARD DROP",
+    );
+    bench.skep(&["plan"]).prints("`iptables-nft -P FORWARD ACCEPT`");
+    bench.on("n2", "update-alternatives --auto iptables; iptables-nft -P FORWARD ACCEPT");
 
     bench.on("n2", &format!("docker network rm old; {stray_unit}"));
     bench.skep(&["audit"]).prints("starts /usr/local/bin/containerd, which does not exist");

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use skep_docker::GatewayBridge;
 
 use super::inspection::network::{Route, read_ipv6_defaults};
 use super::read::{names_in, value};
 use crate::host::Host;
+use crate::resource::iptables::Backend;
 
 /// What an engine can break on the interfaces of its host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +24,8 @@ pub struct Links {
     pub advertised_to: Vec<String>,
     /// The VXLAN interfaces that do not share their port with those of overlay networks, each with that port.
     pub exclusive_vxlans: Vec<(String, u16)>,
+    /// The backend of iptables that drops all that containers send, while an engine writes to the other one.
+    pub dropping_backend: Option<Backend>,
 }
 
 /// A bridge that is not Docker's.
@@ -60,6 +64,7 @@ impl Links {
             is_ipv6_host,
             advertised_to,
             exclusive_vxlans: exclusive_vxlans(host),
+            dropping_backend: dropping_backend(host),
         }
     }
 }
@@ -116,6 +121,14 @@ fn exclusive_vxlan(line: &str) -> Option<(String, u16)> {
     let port = words.windows(2).find(|pair| pair[0] == "dstport")?[1].parse().ok()?;
     let name = words.get(1)?.trim_end_matches(':').to_owned();
     words.iter().any(|word| OTHER_WAYS.contains(word)).then_some((name, port))
+}
+
+/// Runs no program unless the tables of `iptables-legacy` exist. Without them, only one backend has rules.
+fn dropping_backend(host: &Host) -> Option<Backend> {
+    value(host, "/proc/net/ip_tables_names").lines().find(|table| *table == "filter")?;
+    let version = host.run_within(Duration::from_secs(5), "iptables", &["--version"]).ok()?.stdout;
+    let unused = if version.contains("nf_tables") { Backend::Legacy } else { Backend::Nft };
+    drops(&rules(host, unused.name())?, GatewayBridge::NAME).then_some(unused)
 }
 
 fn rules(host: &Host, program: &str) -> Option<String> {

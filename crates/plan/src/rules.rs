@@ -13,6 +13,7 @@ pub mod pools;
 pub mod releases;
 pub mod restarts;
 pub mod source_address;
+pub mod unused_backend;
 pub mod vxlan;
 
 pub use findings::{SKEP_UP, grouped, joined_or, on_host, or_ok};

@@ -1,8 +1,9 @@
 //! Forwarding of packets, which containers need.
 
+use skep_agent::resource::packages::version::is_older;
 use skep_base::file_edits::comment_out;
 use skep_plan::checks::routing::blocked_bridge;
-use skep_plan::rules::engine_options;
+use skep_plan::rules::{engine_options, unused_backend};
 
 use crate::{Check, Family, Finding, InspectedHost, Severity};
 
@@ -16,12 +17,42 @@ pub(crate) const IP_FORWARDING: Check = Check {
         reloaded. The check reads all sysctl files in the order of sysctl(8), which reads /etc/sysctl.conf \
         last, and in that of systemd, which reads it only if /etc/sysctl.d has a link to it. Debian 13 has \
         no such link. It is a warning if the last line about forwarding switches it off in either order. \
-        It is also a warning if the chain `FORWARD` drops the packets on a bridge that is not Docker's.",
-    examine: |case| case.each(|subject| [vec![judge(subject)], blocked_bridges(subject)].concat()),
+        It is also a warning if the chain `FORWARD` drops the packets on a bridge that is not Docker's. \
+        It is an error if the unused backend of iptables drops those of containers. It is a note if the engine is \
+        older than 28, because it then lets neighbours reach ports that are not published.",
+    examine: |case| case.each(findings),
 };
+
+/// From this version on, an engine drops packets for unpublished ports, whatever the policy of `FORWARD` is.
+const CLOSES_PORTS: &str = "28";
 
 /// The pattern of the lines that switch forwarding off.
 const FORWARDING_OFF: &str = r"net.ipv4.(ip_forward|conf.all.forwarding)\s*=\s*0";
+
+fn findings(subject: &InspectedHost<'_>) -> Vec<Finding> {
+    let of_unused_backend = unused_backend::drop_containers(&subject.node.name, subject.host);
+    let of_unused_backend =
+        of_unused_backend.map(|error| error.seen("the chain FORWARD", "has the policy DROP"));
+    [judge(subject)]
+        .into_iter()
+        .chain(blocked_bridges(subject))
+        .chain(of_unused_backend)
+        .chain(open_ports(subject))
+        .collect()
+}
+
+/// An engine sets the policy DROP only if it has to switch forwarding on itself (moby/moby#50566).
+fn open_ports(subject: &InspectedHost<'_>) -> Option<Finding> {
+    let version = &subject.host.engine().filter(|engine| is_older(&engine.version, CLOSES_PORTS))?.version;
+    let on = subject.inspection.network.forwarding.last().filter(|last| last.value == "1")?;
+    let message = "a neighbour with a route to a bridge of this host reaches unpublished ports, unless your packet filter drops that";
+    let note = Finding::note(message)
+        .seen(format!("{}:{}", on.file, on.line), "forwarding is on before the engine starts");
+    Some(
+        note.seen("the engine", version)
+            .remedy(format!("Docker {CLOSES_PORTS} closes them: see `engine.source` in the inventory")),
+    )
+}
 
 fn blocked_bridges(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let bridges = subject.facts().surroundings.hardware.links.bridges.iter();

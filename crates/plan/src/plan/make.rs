@@ -19,7 +19,7 @@ use crate::cluster::twins::Identity;
 use crate::cluster::{ClusterView, Finding, Severity, open_hosts};
 use crate::plan::swarm::{old_inventory, steps};
 use crate::plan::{Action, PhaseName, Plan, Step};
-use crate::rules::{architecture, kernel, moved, pools, source_address, vxlan};
+use crate::rules::{architecture, kernel, moved, pools, source_address, unused_backend, vxlan};
 
 /// What makes a plan, in this order. Each pass sees the steps of those before it.
 const PASSES: &[fn(&ClusterView<'_>, &mut Draft)] = &[
@@ -51,6 +51,7 @@ const WARNINGS: &[fn(&ClusterView<'_>) -> Vec<Finding>] = &[
     moved::warnings,
     shares::warnings,
     pools::warnings,
+    unused_backend::warnings,
     source_address::findings,
     |view| Vec::from_iter(name_servers::only_in_swarm(view, view.hosts.keys())),
     hardware::warnings,

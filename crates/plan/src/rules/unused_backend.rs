@@ -1,0 +1,19 @@
+//! Rules in the backend of iptables that the engine does not use. A packet has to pass both (moby/moby#46147).
+
+use skep_inventory::model::NodeName;
+
+use crate::cluster::{ClusterView, Finding, Host};
+
+/// The error for a host whose containers reach nothing outside of it.
+pub fn drop_containers(node: &NodeName, host: &Host) -> Option<Finding> {
+    let program = host.facts.surroundings.hardware.links.dropping_backend?.name();
+    let message =
+        format!("{program} drops the packets of containers on {node}, so published ports do not answer");
+    let help =
+        format!("run `{program} -P FORWARD ACCEPT` on {node}, and change the script that sets DROP at boot");
+    Some(Finding::of(node, message, help))
+}
+
+pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
+    view.seen().filter_map(|(node, host)| drop_containers(&node.name, host)).collect()
+}
