@@ -9,6 +9,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("an_engine_that_has_started_before_its_certificate_is_restarted", early_start),
         ("a_manager_leaves_with_a_partner", removed_manager),
         ("what_a_new_node_has_in_the_way_is_named_before_it_joins", in_the_way),
+        ("a_worker_of_a_swarm_that_is_gone_is_named_and_gets_free", former_worker),
+        ("no_worker_is_promoted_if_its_partner_has_a_closed_port", closed_port),
     ]
 }
 
@@ -152,4 +154,36 @@ fn in_the_way() {
         "sed -i s,/usr/local/bin,/usr/bin, /etc/systemd/system/containerd.service; systemctl daemon-reload",
     );
     confirmed(bench, "up").exits(0);
+}
+
+fn former_worker() {
+    let bench = &Bench::with_engine("former", 2);
+    bench.on("n1", "docker swarm init");
+    join(bench, "n2", "worker", "");
+    bench.on("n2", "systemctl stop docker docker.socket");
+    bench.on("n1", "docker swarm leave --force; docker swarm init --listen-addr 0.0.0.0:2400");
+    bench.inventory(&[("n1", "manager")], "");
+    take_over(bench);
+    bench.on("n2", "systemctl start docker");
+    bench.settles_to("n2", "docker info -f '{{.Swarm.LocalNodeState}}'", "pending");
+    bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
+    confirmed(bench, "up").exits(6).prints("run `docker swarm leave` on n2");
+
+    bench.on("n2", r#"docker swarm leave; echo '{"live-restore": true}' >/etc/docker/daemon.json; systemctl restart docker"#);
+    bench.on("n2", "rm /etc/docker/daemon.json");
+    confirmed(bench, "up").exits(1).prints("runs with live-restore, so it cannot join").never("2400/tcp");
+    bench.on("n2", "systemctl reset-failed; systemctl restart docker");
+    confirmed(bench, "up").exits(0);
+}
+
+fn closed_port() {
+    let bench = &Bench::with_engine("closed", 3);
+    bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
+    confirmed(bench, "up").exits(0);
+    bench.on("n3", "iptables -I INPUT -p tcp --dport 2377 -j DROP");
+    confirmed(bench, "node promote n2 n3").exits(1).says("because n3 cannot become a manager");
+    assert_eq!(roles(bench), [1, 2]);
+    bench.on("n3", "iptables -D INPUT 1");
+    confirmed(bench, "up").exits(0);
+    assert_eq!(roles(bench), [3, 0]);
 }

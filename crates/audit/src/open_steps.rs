@@ -20,7 +20,7 @@ pub(super) const OPEN_STEPS: Check = Check {
         are a note, because other checks say whether a difference does harm. If the plan is refused, or \
         cannot do something on the node, that is an error, unless another check has one for it. Hooks do not \
         count. It is a warning if a login or the page of `skep serve` did not work when `skep up` last tried \
-        it.",
+        it. If packets of overlay networks did not pass then, it is unknown whether the swarm works.",
     examine,
 };
 
@@ -29,7 +29,13 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         let node = &subject.node.name;
         case.plan.filter(|_| case.view.choices.includes(node)).map(|plan| judge(plan, node))
     });
-    // The audit tries the network between the nodes itself.
+    // The audit tries the ports between the nodes itself, but sends no packet through an overlay network.
+    for failed in due::Check::Overlay.last_findings(case.view) {
+        let unknown = Finding::unknown(format!("at skep's last try, {}", failed.message));
+        findings.push(
+            unknown.seen(due::Check::Overlay.label(), "is set").remedy("run `skep up`, which tries it again"),
+        );
+    }
     for check in [due::Check::Logins, due::Check::Page] {
         for failed in check.last_findings(case.view).into_iter().filter(|it| case.view.choices.concerns(it)) {
             let warning =

@@ -15,6 +15,9 @@ use super::{Executor, locked};
 impl Executor<'_> {
     /// Why a step must not change the managers. None if it may.
     pub(super) async fn lacks_partner(&self, step: &Step) -> Option<Fault> {
+        if let Some(fault) = Box::pin(self.unreached_partner(step)).await {
+            return Some(fault);
+        }
         let failed = self.failed_nodes();
         if failed.is_empty() || !may_change_managers(step.action.of_swarm()?) {
             return None;
@@ -24,6 +27,26 @@ impl Executor<'_> {
             Ok(members) => unpaired(self.plan, step, &failed, &members),
             Err(fault) => Some(fault),
         }
+    }
+
+    /// Before the first node becomes a manager, the ports of those that are promoted later are tried.
+    async fn unreached_partner(&self, step: &Step) -> Option<Fault> {
+        let is_promotion = |step: &&Step| matches!(step.action.of_swarm(), Some(SwarmAction::Promote { .. }));
+        let is_join = |step: &&Step| {
+            matches!(step.action.of_swarm(), Some(SwarmAction::Join { role: Role::Manager, .. }))
+        };
+        let steps = self.plan.steps().map(|(_, step)| step);
+        let gains = Vec::from_iter(steps.filter(|step| is_promotion(step) || is_join(step)));
+        let (_, later) = gains.split_first().filter(|(first, _)| **first == step)?;
+        for Step { node: partner, .. } in later.iter().copied().filter(is_promotion) {
+            // If its engine cannot be asked, its own step says why.
+            let Ok(engine) = self.swarm.engine(partner).await else { continue };
+            if let Err(fault) = self.swarm.may_be_promoted(partner, &engine).await {
+                let cause = format!("is a worker for now, because {partner} {}", fault.cause);
+                return Some(Fault { what: step.node.to_string(), cause, ..fault });
+            }
+        }
+        None
     }
 
     fn failed_nodes(&self) -> Vec<NodeName> {

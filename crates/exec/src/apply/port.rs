@@ -11,6 +11,7 @@ use futures_util::future::join_all;
 use skep_agent::host::Fault;
 use skep_agent::wire::reach::{Connection, Peer, Probe};
 use skep_agent::wire::{Answer, Body};
+use skep_engine::Engine;
 use skep_inventory::model::NodeName;
 use skep_wait::Wait;
 
@@ -21,6 +22,14 @@ use crate::fleet::HostSession;
 const PAUSE: Duration = Duration::from_millis(25);
 
 impl SwarmExecutor<'_> {
+    /// Fails if a manager cannot reach the port at which a worker would listen as a manager.
+    pub(super) async fn may_be_promoted(&self, node: &NodeName, engine: &Engine) -> Result<(), Fault> {
+        let Some(address) = engine.local().await.ok().and_then(|local| local.addr.parse().ok()) else {
+            return Ok(());
+        };
+        self.managers_reach(node, SocketAddr::new(address, self.readings.control_port(node))).await
+    }
+
     /// Lets each manager connect to the managers' port of `node`. Fails if one of them cannot.
     pub(super) async fn managers_reach(&self, node: &NodeName, address: SocketAddr) -> Result<(), Fault> {
         let Some(candidate) = self.sessions.get(node) else { return Ok(()) };

@@ -32,7 +32,7 @@ use crate::fleet::HostSession;
 /// The engines of all nodes, each connected to when first needed.
 pub(super) struct SwarmExecutor<'a> {
     pub(super) sessions: &'a Sessions,
-    readings: &'a Readings,
+    pub(super) readings: &'a Readings,
     engines: Mutex<BTreeMap<NodeName, Arc<Engine>>>,
     /// The ID of our swarm. None if it is not made yet. Managers of other swarms are ignored.
     pub(super) ours: Mutex<Option<String>>,

@@ -229,6 +229,17 @@ impl Membership {
                 if standing == NodeStanding::Pending && files.manager && ours.is_none() {
                     standing = without_leader(&host.facts.engine, &files);
                 }
+                // It has joined another swarm in the past, and looks for the managers of that one.
+                if standing == NodeStanding::Pending
+                    && ours.as_ref().is_some_and(|it| it.cluster.id != files.swarm)
+                {
+                    let managers = host.facts.swarm_files.managers.values().cloned().collect();
+                    standing = NodeStanding::Foreign {
+                        cluster: Some(files.swarm.clone()),
+                        node_id: files.node_id.clone(),
+                        managers,
+                    };
+                }
                 on_disk.insert(name.clone(), files);
             }
             // Without a certificate, the node has never been a member of any swarm.

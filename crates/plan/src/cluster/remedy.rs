@@ -36,6 +36,15 @@ pub fn remedy(hosts: &str, standing: &NodeStanding, membership: &Membership) -> 
         NodeStanding::Pending => {
             "bring back the swarm's managers: the join then continues by itself".to_owned()
         }
+        // Only the host's own files name that swarm, because it finds none of its managers.
+        NodeStanding::Foreign { cluster: Some(id), .. }
+            if membership.others.iter().all(|other| other.id != *id) =>
+        {
+            format!(
+                "{}. If that swarm is gone for good, run `docker swarm leave` on {hosts}",
+                of_foreign(hosts, None)
+            )
+        }
         NodeStanding::Foreign { cluster, .. } => {
             let other = membership.others.iter().find(|other| Some(&other.id) == cluster.as_ref());
             of_foreign(hosts, other.filter(|_| !has_leader))

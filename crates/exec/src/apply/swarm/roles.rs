@@ -1,6 +1,6 @@
 //! Promotes and demotes members. A demotion is finished only when the node has the certificate of a worker.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use skep_agent::facts::SwarmState;
@@ -22,11 +22,8 @@ const FAILED: Duration = Duration::from_secs(30);
 impl Attempt<'_> {
     pub(super) async fn promote(self, node_id: &str) -> Result<SwarmReceipt, StepError> {
         let manager = self.manager().await?;
-        if !self.again
-            && let Ok(address) = self.own.local().await?.addr.parse()
-        {
-            let port = self.swarm.readings.control_port(self.node);
-            self.swarm.managers_reach(self.node, SocketAddr::new(address, port)).await?;
+        if !self.again {
+            self.swarm.may_be_promoted(self.node, self.own).await?;
         }
         let before = manager.set_role(node_id, Role::Manager).await?;
         self.swarm.managers.lock().await.insert(self.node.clone());
