@@ -15,6 +15,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_new_node_joins_a_swarm_with_drained_managers", || AVAILABILITY.prove()),
         ("a_new_node_gets_the_gateway_bridge_of_the_members", || GATEWAY_BRIDGE.prove()),
         ("a_new_node_gets_the_engine_options_of_the_members", || ENGINE_OPTIONS.prove()),
+        ("a_restore_keeps_the_port_and_the_data_path_of_the_backup", restore),
     ]
 }
 
@@ -133,6 +134,25 @@ impl Setting {
             docker service create -q --no-resolve-image --mode global --network shared --name idle sleeper";
         bench.on("n1", service);
     }
+}
+
+fn restore() {
+    let bench = &Bench::with_engine("restored", 3);
+    let options = "--advertise-addr host0:2400 --listen-addr 0.0.0.0:2400 --data-path-addr $second";
+    Setting { init: options, join: options, ..USUAL }.make_swarm(bench);
+    adopt(bench);
+    confirmed(bench, &format!("node add root@{}", bench.address("n3"))).exits(0);
+    let (file, key) = (bench.file("swarm.age"), bench.lab().key());
+    let (file, key) = (file.display(), key.display());
+    confirmed(bench, &format!("swarm backup -o {file} -r {key}.pub")).exits(0);
+    for node in NODES {
+        bench.on(node, "docker swarm leave --force");
+    }
+    confirmed(bench, &format!("swarm restore {file} -k {key}")).exits(0);
+    for node in NODES {
+        bench.on(node, &for_node(node, DATA_PATH.has));
+    }
+    tasks_reach_each_other(bench);
 }
 
 /// A refused connection is an answer.

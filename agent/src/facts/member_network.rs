@@ -40,13 +40,18 @@ impl MemberNetwork {
             return Self::default();
         }
         let file = files.data_directory().join("swarm/docker-state.json");
-        let member_file::Endpoints { advertised, listen, data_path } =
-            member_file::endpoints(&text(host, &file.to_string_lossy()));
+        let gateway_bridge = if matches!(engine, Engine::Running(_)) { gateway_bridge(host) } else { None };
+        Self { gateway_bridge, ..Self::of_file(&text(host, &file.to_string_lossy())) }
+    }
+
+    /// What the text of a member's `docker-state.json` says.
+    pub fn of_file(text: &str) -> Self {
+        let member_file::Endpoints { advertised, listen, data_path } = member_file::endpoints(text);
         Self {
             control_port: advertised.or(listen).map(|address| address.port()),
             listens_on_one_address: listen.is_some_and(|address| !address.ip().is_unspecified()),
             data_path: data_path.filter(|own| advertised.is_none_or(|advertised| advertised.ip() != *own)),
-            gateway_bridge: if matches!(engine, Engine::Running(_)) { gateway_bridge(host) } else { None },
+            gateway_bridge: None,
         }
     }
 }

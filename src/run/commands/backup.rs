@@ -22,6 +22,7 @@ use skep_exec::apply::backup_notes as notes;
 use skep_exec::apply::{self, ARCHIVE, NODE_KEY};
 use skep_gate::Allowed;
 use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::checks::member_settings;
 use skep_plan::cluster::backup::{Manifest, VERSION};
 use skep_plan::cluster::{BACKUP_LABEL, Choices, ClusterView, Finding, restoring};
 use skep_plan::plan::Plan;
@@ -333,9 +334,12 @@ pub(super) async fn start(
     manifest: &Manifest,
     node: &NodeName,
 ) -> Result<(), Failure> {
-    let held = held_state::of(backup);
+    let (held, network) = (held_state::of(backup), backup.member_network());
     let plan = |view: &ClusterView<'_>| {
         let mut plan = rescue::restore(view, manifest, backup.unlock_key.is_some(), node);
+        plan.warn(
+            view.hosts.get(node).and_then(|host| member_settings::lost_data_path(node, host, &network)),
+        );
         if held.is_none() && !plan.is_empty() {
             let message =
                 "skep cannot read the log in the backup, so the services start at once, as they were then";
@@ -345,6 +349,10 @@ pub(super) async fn start(
         plan
     };
     let Some(plan) = &execute::propose(flow, DO_THIS, plan).await else { return Ok(()) };
+    // The node becomes the manager of the backup, whose port is in the swarm's log.
+    if let Some(host) = flow.fleet.hosts.get_mut(node) {
+        host.facts.surroundings.hardware.member = network.clone();
+    }
     let state = held.as_ref().unwrap_or(&backup.state);
     let mut sent = flow.fleet.sessions[node].send_file(ARCHIVE, state).await.map_err(Failure::from);
     if let (Ok(()), Some(key)) = (&sent, &backup.unlock_key) {

@@ -14,7 +14,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use skep_agent::facts::engine::Cluster;
 use skep_agent::facts::member_network::{BridgeSettings, MemberNetwork};
-use skep_inventory::model::Node;
+use skep_inventory::model::{Node, NodeName};
 
 use self::network::SharedNetwork;
 pub use self::rows::{Outcome, ROWS};
@@ -196,6 +196,19 @@ impl<'a> MemberSettings<'a> {
     pub fn unusual(&self) -> BTreeMap<&'static str, String> {
         ROWS.iter().filter_map(|row| Some((row.name, (row.value)(self)?))).collect()
     }
+}
+
+/// The warning if a node starts the swarm of a backup, and lacks the data path that the manager of that backup had.
+pub fn lost_data_path(node: &NodeName, host: &Host, of_backup: &MemberNetwork) -> Option<Finding> {
+    let old = of_backup.data_path.filter(|old| !host.facts.network.iter().any(|link| link.has(*old)))?;
+    let message = format!(
+        "{node} lacks {old}, the `--data-path-addr` of the backup, so overlay networks may use the advertised addresses"
+    );
+    Some(Finding::of(
+        node,
+        message,
+        format!("to keep them in their own network, first give {node} that address"),
+    ))
 }
 
 fn own(host: &Host) -> &MemberNetwork {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use age::secrecy::{ExposeSecret, SecretString};
 use age::{Decryptor, Encryptor, Identity, Recipient};
+use skep_agent::facts::member_network::MemberNetwork;
 use skep_plan::cluster::backup::{Manifest, VERSION};
 
 use crate::run::console::hidden_input::read_line;
@@ -59,10 +60,18 @@ impl Backup {
 
     /// The key file of the manager.
     pub(super) fn node_key(&self) -> Option<String> {
+        self.text_of(NODE_KEY_PATH)
+    }
+
+    /// The port and the addresses that the manager had.
+    pub(super) fn member_network(&self) -> MemberNetwork {
+        MemberNetwork::of_file(&self.text_of("swarm/docker-state.json").unwrap_or_default())
+    }
+
+    fn text_of(&self, wanted: &str) -> Option<String> {
         let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(&self.state[..]));
         let mut entries = archive.entries().ok()?.filter_map(Result::ok);
-        let mut file =
-            entries.find(|entry| entry.path().is_ok_and(|path| path == Path::new(NODE_KEY_PATH)))?;
+        let mut file = entries.find(|entry| entry.path().is_ok_and(|path| path == Path::new(wanted)))?;
         let mut text = String::new();
         file.read_to_string(&mut text).ok().map(|_| text)
     }
