@@ -136,7 +136,7 @@ fn rules(host: &Host, program: &str) -> Option<String> {
     output.success().then_some(output.stdout)
 }
 
-/// Whether `FORWARD` drops by its policy, and no rule accepts what a bridge forwards. `rules` is the output of `iptables -S`.
+/// Whether `FORWARD` drops in the end, and no rule may accept what a bridge forwards. `rules` is the output of `iptables -S`.
 fn drops(rules: &str, bridge: &str) -> bool {
     let fits = |pattern: &str| {
         pattern.strip_suffix('+').map_or(pattern == bridge, |start| bridge.starts_with(start))
@@ -148,9 +148,14 @@ fn drops(rules: &str, bridge: &str) -> bool {
             ["input", "output", "_inp", "_out"].iter().any(|end| chain.to_lowercase().ends_with(end));
         let names_bridge = conditions.windows(2).any(|pair| pair[0] == "-i" && fits(pair[1]));
         let is_for_all = *chain == "FORWARD" && conditions.is_empty();
-        !is_for_host && (names_bridge || is_for_all || conditions.contains(&"--physdev-is-bridged"))
+        let is_by_source = conditions.contains(&"-s") && !conditions.contains(&"-i");
+        !is_for_host
+            && (names_bridge || is_for_all || is_by_source || conditions.contains(&"--physdev-is-bridged"))
     };
-    rules.lines().any(|line| line == "-P FORWARD DROP") && !rules.lines().any(accepts)
+    let drops_all = |line: &str| {
+        ["-P FORWARD DROP", "-A FORWARD -j DROP"].contains(&line) || line.starts_with("-A FORWARD -j REJECT")
+    };
+    rules.lines().any(drops_all) && !rules.lines().any(accepts)
 }
 
 #[cfg(test)]
@@ -161,6 +166,10 @@ mod tests {
     #[test]
     fn a_policy_drops_unless_a_rule_accepts_the_bridge() {
         assert!(!drops("-P FORWARD ACCEPT\n", "br0"));
+        assert!(drops(
+            "-P FORWARD ACCEPT\n-A FORWARD -j REJECT --reject-with icmp-port-unreachable\n",
+            "br0"
+        ));
         for (rule, is_dropped) in [
             ("-A FORWARD -i docker0 ! -o docker0 -j ACCEPT", true),
             ("-A INPUT -i br0 -j ACCEPT", true),
@@ -168,6 +177,7 @@ mod tests {
             ("-A FORWARD -i br+ -j ACCEPT", false),
             ("-A ufw-before-forward -m physdev --physdev-is-bridged -j ACCEPT", false),
             ("-A FORWARD -j ACCEPT", false),
+            ("-A FORWARD -s 10.192.0.0/16 -j ACCEPT", false),
         ] {
             assert_eq!(drops(&format!("-P FORWARD DROP\n{rule}\n"), "br0"), is_dropped, "{rule}");
         }

@@ -14,7 +14,7 @@ pub(crate) const SETTINGS: Check = Check {
         `docker_gwbridge`, or options in each daemon.json. The check reads what the members have in common. A host \
         that has no way into the network of their `--data-path-addr` is an error, and so is a member that has \
         joined without it: its tasks reach no other node. It is a warning if a new node will differ in \
-        something that skep does not carry over.",
+        something that skep does not carry over, or if only few members have a data path.",
     examine,
 };
 
@@ -36,9 +36,10 @@ fn judge(case: &CheckInput<'_>, settings: &MemberSettings<'_>, subject: &Inspect
             let Outcome { findings, .. } = settings.compare(inventory, node, host);
             or_ok(findings, || Finding::ok("it will join like the members"))
         }
-        NodeStanding::Member { .. } => or_ok(settings.lacks_data_path(node, host), || {
-            Finding::ok("it uses the data path of the other members")
-        }),
+        NodeStanding::Member { .. } => or_ok(
+            settings.lacks_data_path(node, host).or_else(|| settings.has_odd_data_path(node, host)),
+            || Finding::ok("it uses the data path of the other members"),
+        ),
         _ => Vec::new(),
     }
 }

@@ -21,7 +21,7 @@ pub use self::rows::{Outcome, ROWS};
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::NodeStanding;
 use crate::cluster::new_address::NewAddress;
-use crate::cluster::{ClusterView, Finding, Host, PORT};
+use crate::cluster::{ClusterView, Finding, Host, PORT, Severity};
 use crate::rules::pools;
 
 /// The settings that the members have in common. Without members, they are Docker's defaults.
@@ -167,6 +167,17 @@ impl<'a> MemberSettings<'a> {
         );
         let first = if network.address_of(host).is_some() { "" } else { "give it an address there, then " };
         Some(Finding::of(name, message, format!("{first}run `skep swarm leave {name}`, then `skep up`")))
+    }
+
+    /// The warning if a member has a data path that most others lack. Its tasks reach them only if there are routes.
+    pub fn has_odd_data_path(&self, Node { name, .. }: &Node, host: &Host) -> Option<Finding> {
+        let with_one = self.members.iter().filter(|member| own(member).data_path.is_some()).count();
+        let address = own(host).data_path.filter(|_| 2 * with_one < self.members.len())?;
+        let message = format!(
+            "{name} has joined with `--data-path-addr {address}`, and most members without it, so its tasks may not reach theirs"
+        );
+        let help = format!("if they do not, run `skep swarm leave {name}`, then `skep up`");
+        Some(Finding::of(name, message, help).counted_as(Severity::Warning))
     }
 
     /// None if the members have no data path of their own, or if the node's advertised address is in it.

@@ -161,3 +161,17 @@ fn a_newcomer_without_room_for_its_bridges_is_refused() {
     world.facts_mut("n3").surroundings.routes.extend(of_vpn);
     assert!(steps(&world.view()).refusals[0].message.contains("cannot make its bridges"));
 }
+
+#[test]
+fn a_data_path_is_odd_if_most_members_lack_it() {
+    let mut world = with_data_path();
+    let is_odd = |world: &World, members: [&str; 3]| {
+        let members = members.map(|name| &world.hosts[&name.into()]);
+        MemberSettings::read(members.to_vec(), None)
+            .has_odd_data_path(&world.inventory.nodes[0], members[0])
+            .is_some()
+    };
+    assert!(!is_odd(&world, ["n1", "n2", "n3"]));
+    world.facts_mut("n2").surroundings.hardware.member.data_path = None;
+    assert!(is_odd(&world, ["n1", "n2", "n3"]));
+}
