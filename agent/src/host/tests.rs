@@ -29,6 +29,15 @@ pub(crate) fn program(host: &Host, name: &str, script: &str) {
     assert!(written.expect("a shell").success());
 }
 
+/// Gives a host a program. Another process writes it: a child of another test may inherit a file that is open here, and
+/// then the kernel refuses to run it.
+pub(crate) fn install(host: &Host, program: &str, text: &str) {
+    let source = format!("/usr/bin/{program}.text");
+    host.write_system_file(&source, text).unwrap();
+    let paths = [host.path(source), host.path(format!("/usr/bin/{program}"))];
+    assert!(std::process::Command::new("install").args(paths).status().unwrap().success());
+}
+
 #[test]
 fn paths_are_below_the_root() {
     assert_eq!(Host::real().path("/etc/exports"), Path::new("/etc/exports"));

@@ -1,8 +1,7 @@
 //! Tests holds on a host with a script in place of apt-mark.
 
-use std::os::unix::fs::PermissionsExt;
-
 use super::*;
+use crate::host::tests::install;
 
 fn set(names: &[&str]) -> BTreeSet<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
@@ -16,8 +15,7 @@ fn host(obedient: bool) -> (tempfile::TempDir, Host) {
     let work = "word=install; [ \"$1\" = hold ] && word=hold; shift 2; for name; do sed -i \"/^Package: $name$/,/^Version/s/^Status: [a-z]*/Status: $word/\" FILE; done";
     let script =
         if obedient { work.replace("FILE", &status) } else { "echo 'E: no such package' >&2".to_owned() };
-    host.write_system_file("/usr/bin/apt-mark", &format!("#!/bin/sh\n{script}\n")).unwrap();
-    std::fs::set_permissions(host.path("/usr/bin/apt-mark"), PermissionsExt::from_mode(0o755)).unwrap();
+    install(&host, "apt-mark", &format!("#!/bin/sh\n{script}\n"));
     let stanza =
         |name: &str, wanted: &str| format!("Package: {name}\nStatus: {wanted} ok installed\nVersion: 1\n\n");
     host.write_system_file("/var/lib/dpkg/status", &(stanza("a", "hold") + &stanza("b", "install"))).unwrap();

@@ -1,6 +1,7 @@
 //! Tests how apt is called, on a host whose apt-get records its arguments.
 
 use super::*;
+use crate::host::tests::install;
 
 /// A host whose apt-get records how it was called, and would have to remove docker-ce and containerd.io.
 fn host_with_a_conflict() -> (tempfile::TempDir, Host) {
@@ -29,13 +30,6 @@ esac
     host.write_system_file("/var/lib/apt/lists/mirror_dists_x", "").unwrap();
     host.write_system_file("/var/lib/dpkg/status", "Package: a\nStatus: install ok unpacked\n").unwrap();
     (root, host)
-}
-
-fn install(host: &Host, program: &str, text: &str) {
-    let path = format!("/usr/bin/{program}");
-    host.write_system_file(&path, text).unwrap();
-    let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-    std::fs::set_permissions(host.path(&path), mode).unwrap();
 }
 
 #[test]
