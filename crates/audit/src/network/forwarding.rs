@@ -32,7 +32,7 @@ const FORWARDING_OFF: &str = r"net.ipv4.(ip_forward|conf.all.forwarding)\s*=\s*0
 fn findings(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let of_unused_backend = unused_backend::drop_containers(&subject.node.name, subject.host);
     let of_unused_backend =
-        of_unused_backend.map(|error| error.seen("the chain FORWARD", "has the policy DROP"));
+        of_unused_backend.map(|error| error.seen("the chain FORWARD", "drops what no rule accepts"));
     [judge(subject)]
         .into_iter()
         .chain(blocked_bridges(subject))

@@ -36,13 +36,12 @@ mod tests {
     async fn it_sees_the_users_environment_and_its_lines_are_told() {
         let lines = Arc::new(Mutex::new(Vec::new()));
         let told = Arc::clone(&lines);
-        // A long line would be cut.
-        let text = "printf %s \"$PATH\" | wc -c | tr -d ' '; echo $SKEP_NODE $SKEP_PHASE $SKEP_RUN";
-        run(&hook(text), move |progress| told.lock().unwrap().push(progress.text)).await.unwrap();
-        assert_eq!(
-            *lines.lock().unwrap(),
-            [std::env::var("PATH").unwrap().len().to_string(), "(controller) all r1".to_owned()]
-        );
+        // A long line would be cut, so the hook compares the value itself.
+        let path = std::env::var("PATH").unwrap();
+        let path = skep_base::words::shell_word(&path);
+        let text = format!("test \"$PATH\" = {path} && echo same; echo $SKEP_NODE $SKEP_PHASE $SKEP_RUN");
+        run(&hook(&text), move |progress| told.lock().unwrap().push(progress.text)).await.unwrap();
+        assert_eq!(*lines.lock().unwrap(), ["same", "(controller) all r1"]);
     }
 
     #[tokio::test]

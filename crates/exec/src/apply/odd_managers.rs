@@ -41,7 +41,8 @@ impl Executor<'_> {
         for Step { node: partner, .. } in later.iter().copied().filter(is_promotion) {
             // If its engine cannot be asked, its own step says why.
             let Ok(engine) = self.swarm.engine(partner).await else { continue };
-            if let Err(fault) = self.swarm.may_be_promoted(partner, &engine).await {
+            let Ok(local) = engine.local().await else { continue };
+            if let Err(fault) = self.swarm.may_be_promoted(partner, &local.addr).await {
                 let cause = format!("is a worker for now, because {partner} {}", fault.cause);
                 return Some(Fault { what: step.node.to_string(), cause, ..fault });
             }

@@ -11,7 +11,6 @@ use futures_util::future::join_all;
 use skep_agent::host::Fault;
 use skep_agent::wire::reach::{Connection, Peer, Probe};
 use skep_agent::wire::{Answer, Body};
-use skep_engine::Engine;
 use skep_inventory::model::NodeName;
 use skep_wait::Wait;
 
@@ -23,10 +22,8 @@ const PAUSE: Duration = Duration::from_millis(25);
 
 impl SwarmExecutor<'_> {
     /// Fails if a manager cannot reach the port at which a worker would listen as a manager.
-    pub(super) async fn may_be_promoted(&self, node: &NodeName, engine: &Engine) -> Result<(), Fault> {
-        let Some(address) = engine.local().await.ok().and_then(|local| local.addr.parse().ok()) else {
-            return Ok(());
-        };
+    pub(super) async fn may_be_promoted(&self, node: &NodeName, advertised: &str) -> Result<(), Fault> {
+        let Ok(address) = advertised.parse() else { return Ok(()) };
         self.managers_reach(node, SocketAddr::new(address, self.readings.control_port(node))).await
     }
 

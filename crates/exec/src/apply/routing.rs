@@ -38,13 +38,16 @@ impl Executor<'_> {
     }
 
     async fn lasting_losses(&self, node: &NodeName) -> Vec<Finding> {
-        let (Some(before), Some(session)) = (self.readings.routing.get(node), self.sessions.get(node)) else {
+        let (Some(before), Some(session)) = (self.swarm.readings.routing.get(node), self.sessions.get(node))
+        else {
             return Vec::new();
         };
         let mut wait = Wait::new(format!("the routes of {node}"), SETTLING).every(Duration::from_secs(2));
         loop {
             let losses = match session.survey(Vec::new()).await {
-                Ok(survey) => before.losses(node, &Routing::of(&survey.facts), &self.readings.addresses),
+                Ok(survey) => {
+                    before.losses(node, &Routing::of(&survey.facts), &self.swarm.readings.addresses)
+                }
                 Err(cause) => {
                     let message = format!("skep cannot check that {node} has kept its routes: {cause}");
                     vec![Finding::of(node, message, "run `skep audit`")]

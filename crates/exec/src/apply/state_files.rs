@@ -70,7 +70,7 @@ impl Executor<'_> {
             ("@ROOT@", &*root.to_string_lossy()),
             ("@ARCHIVE@", if from_backup { ARCHIVE } else { "" }),
             ("@KEY@", if locked { NODE_KEY } else { "" }),
-            ("@REQUEST@", &self.readings.binding(node, advertise).forced_request()),
+            ("@REQUEST@", &self.swarm.readings.binding(node, advertise).forced_request()),
             ("@KEPT@", OPTIONS_KEPT),
         ];
         self.stop_for(node, "start the swarm again", REVIVE, &values).await?;

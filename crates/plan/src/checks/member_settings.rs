@@ -156,8 +156,10 @@ impl<'a> MemberSettings<'a> {
 
     /// The error if a member has joined without the data path of the others.
     pub fn lacks_data_path(&self, node: &Node, host: &Host) -> Option<Finding> {
-        let network =
-            self.data_path.as_ref().filter(|_| has_joined(host) && own(host).data_path.is_none())?;
+        if !has_joined(host) || own(host).data_path.is_some() {
+            return None;
+        }
+        let network = self.data_path.as_ref()?;
         if network.has(self.endpoints(node, host)?.data_path, host) {
             return None;
         }
@@ -172,7 +174,11 @@ impl<'a> MemberSettings<'a> {
     /// The warning if a member has a data path that most others lack. Its tasks reach them only if there are routes.
     pub fn has_odd_data_path(&self, Node { name, .. }: &Node, host: &Host) -> Option<Finding> {
         let with_one = self.members.iter().filter(|member| own(member).data_path.is_some()).count();
-        let address = own(host).data_path.filter(|_| 2 * with_one < self.members.len())?;
+        let is_usual = 2 * with_one >= self.members.len();
+        if is_usual {
+            return None;
+        }
+        let address = own(host).data_path?;
         let message = format!(
             "{name} has joined with `--data-path-addr {address}`, and most members without it, so its tasks may not reach theirs"
         );

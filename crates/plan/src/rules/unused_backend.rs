@@ -9,8 +9,9 @@ pub fn drop_containers(node: &NodeName, host: &Host) -> Option<Finding> {
     let program = host.facts.surroundings.hardware.links.dropping_backend?.name();
     let message =
         format!("{program} drops the packets of containers on {node}, so published ports do not answer");
-    let help =
-        format!("run `{program} -P FORWARD ACCEPT` on {node}, and change the script that sets DROP at boot");
+    let help = format!(
+        "run `{program} -P FORWARD ACCEPT` on {node}, delete a last rule that drops or rejects all, and change the script that sets them at boot"
+    );
     Some(Finding::of(node, message, help))
 }
 

@@ -23,7 +23,7 @@ impl Attempt<'_> {
     pub(super) async fn promote(self, node_id: &str) -> Result<SwarmReceipt, StepError> {
         let manager = self.manager().await?;
         if !self.again {
-            self.swarm.may_be_promoted(self.node, self.own).await?;
+            self.swarm.may_be_promoted(self.node, &self.own.local().await?.addr).await?;
         }
         let before = manager.set_role(node_id, Role::Manager).await?;
         self.swarm.managers.lock().await.insert(self.node.clone());
