@@ -8,7 +8,6 @@ mod lost;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read, Write};
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixListener;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::thread;
@@ -127,8 +126,10 @@ impl Scene {
     fn program(&self, name: &str, script: &str) {
         let path = self.sshd.path("bin").join(name);
         fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
-        fs::write(&path, format!("#!/bin/sh\n{script}\n")).expect("a file");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("its owner may");
+        // A child of another test may inherit a file that is open here, and the kernel would then refuse to run it.
+        let mut write = std::process::Command::new("sh");
+        write.args(["-c", "printf '#!/bin/sh\\n%s\\n' \"$2\" >\"$1\" && chmod 755 \"$1\"", "sh"]);
+        assert!(write.arg(path).arg(script).status().expect("a shell").success());
     }
 }
 

@@ -65,20 +65,11 @@ mod tests {
 
     #[test]
     fn a_container_is_not_asked_for_a_clock_of_its_own() {
-        let root = tempfile::tempdir().expect("a temporary directory");
-        let write = |path: &str, text: &str| {
-            let path = root.path().join(path);
-            std::fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
-            std::fs::write(&path, text).expect("a file");
-            path
-        };
-        let program = write("usr/bin/timedatectl", "#!/bin/sh\necho yes\n");
-        std::fs::set_permissions(program, std::os::unix::fs::PermissionsExt::from_mode(0o755))
-            .expect("a mode");
-        let host = Host::at(root.path());
+        let (_root, host) = crate::host::tests::host(&[]);
+        crate::host::tests::install(&host, "timedatectl", "#!/bin/sh\necho yes\n");
         let synchronised = |ask_kernel| Clock::read(&host, ask_kernel).synchronised;
         assert_eq!((synchronised(true), synchronised(false)), (true, false));
-        write("run/systemd/container", "systemd-nspawn\n");
+        host.write_system_file("/run/systemd/container", "systemd-nspawn\n").unwrap();
         assert!(!synchronised(true));
     }
 

@@ -16,26 +16,26 @@ pub(crate) fn host(files: &[(&str, &str)]) -> (tempfile::TempDir, Host) {
     (root, host)
 }
 
-/// Gives the host a program, which runs in the host's root.
+/// Writes a program.
 ///
 /// Another process writes it. If this process did, the fork of another test could hold the file open for writing, and
 /// the kernel would refuse to run it.
-pub(crate) fn program(host: &Host, name: &str, script: &str) {
-    let path = host.path(format!("/usr/sbin/{name}"));
+pub(crate) fn write_program(path: &Path, text: &str) {
     fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
-    let text = format!("#!/bin/sh\ncd '{}'\n{script}\n", host.path("/").display());
     let write = "printf %s \"$2\" >\"$1\" && chmod 755 \"$1\"";
     let written = std::process::Command::new("sh").args(["-c", write, "sh"]).arg(path).arg(text).status();
     assert!(written.expect("a shell").success());
 }
 
-/// Gives a host a program. Another process writes it: a child of another test may inherit a file that is open here, and
-/// then the kernel refuses to run it.
+/// Gives the host a program in /usr/sbin, which runs in the host's root.
+pub(crate) fn program(host: &Host, name: &str, script: &str) {
+    let text = format!("#!/bin/sh\ncd '{}'\n{script}\n", host.path("/").display());
+    write_program(&host.path(format!("/usr/sbin/{name}")), &text);
+}
+
+/// Gives the host a program in /usr/bin.
 pub(crate) fn install(host: &Host, program: &str, text: &str) {
-    let source = format!("/usr/bin/{program}.text");
-    host.write_system_file(&source, text).unwrap();
-    let paths = [host.path(source), host.path(format!("/usr/bin/{program}"))];
-    assert!(std::process::Command::new("install").args(paths).status().unwrap().success());
+    write_program(&host.path(format!("/usr/bin/{program}")), text);
 }
 
 #[test]

@@ -1,7 +1,5 @@
 //! Tests groups on a host with scripts in place of getent and gpasswd.
 
-use std::os::unix::fs::PermissionsExt;
-
 use super::*;
 
 fn set(names: &[&str]) -> BTreeSet<String> {
@@ -9,9 +7,7 @@ fn set(names: &[&str]) -> BTreeSet<String> {
 }
 
 fn program(host: &Host, name: &str, script: &str) {
-    let path = format!("/usr/bin/{name}");
-    host.write_system_file(&path, &format!("#!/bin/sh\n{script}\n")).unwrap();
-    std::fs::set_permissions(host.path(&path), PermissionsExt::from_mode(0o755)).unwrap();
+    crate::host::tests::install(host, name, &format!("#!/bin/sh\n{script}\n"));
 }
 
 /// A host with the users pi and bob. pi has a group of its own, and bob is in the group docker.

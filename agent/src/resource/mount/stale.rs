@@ -31,16 +31,12 @@ fn is_stale(host: &Host, at: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-    use std::os::unix::fs::PermissionsExt;
 
     use super::*;
 
     #[test]
     fn mounts_are_asked_at_the_same_time_and_told_in_their_order() {
         let root = tempfile::tempdir().expect("a temporary directory");
-        let stat = root.path().join("usr/bin/stat");
-        fs::create_dir_all(stat.parent().expect("a parent")).expect("a directory");
         // Each script waits for the other one. If the mounts were checked one after another, this would run out of
         // time.
         let text = format!(
@@ -48,9 +44,8 @@ mod tests {
              until [ -e $other ]; do sleep 0.02; done\necho \"stat: '$3': Stale file handle\" >&2\nexit 1\n",
             root.path().display()
         );
-        fs::write(&stat, text).expect("a file");
-        fs::set_permissions(&stat, fs::Permissions::from_mode(0o755)).expect("a program");
         let host = Host::at(root.path());
+        crate::host::tests::install(&host, "stat", &text);
         let [a, b, well] = ["/a", "/b", "/well"].map(PathBuf::from);
         let asked = [Some(&a), None, Some(&well), Some(&b)];
         assert_eq!(are_stale(&host, asked.into_iter()), [true, false, false, true]);

@@ -175,10 +175,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let host = Host::at(root.path());
         for (program, text) in [("apt-config", "#!/bin/sh\n"), ("getent", "#!/bin/sh\nexit 2\n")] {
-            let path = format!("/usr/bin/{program}");
-            host.write_system_file(&path, text).unwrap();
-            let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-            std::fs::set_permissions(host.path(&path), mode).unwrap();
+            crate::host::tests::install(&host, program, text);
         }
         (root, host)
     }

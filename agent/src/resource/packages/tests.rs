@@ -1,7 +1,5 @@
 //! Tests what undo makes of a receipt, and that holds survive a change.
 
-use std::os::unix::fs::PermissionsExt;
-
 use super::*;
 
 fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
@@ -80,9 +78,7 @@ fn host() -> (tempfile::TempDir, Host) {
         ("sh", format!("PATH={}:$PATH exec /bin/sh \"$@\"", host.path("/usr/bin").display())),
     ];
     for (name, script) in programs {
-        let path = format!("/usr/bin/{name}");
-        host.write_system_file(&path, &format!("#!/bin/sh\n{script}\n")).unwrap();
-        std::fs::set_permissions(host.path(&path), PermissionsExt::from_mode(0o755)).unwrap();
+        crate::host::tests::install(&host, name, &format!("#!/bin/sh\n{script}\n"));
     }
     host.write_system_file("/var/lib/apt/lists/mirror_dists_x", "").unwrap();
     (root, host)

@@ -1,7 +1,6 @@
 //! Tests a repository on a host with scripts in place of apt.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 
 use super::*;
 
@@ -38,8 +37,7 @@ fn host() -> (tempfile::TempDir, Host) {
 }
 
 fn program(host: &Host, path: &str, script: &str) {
-    host.write_system_file(path, &format!("#!/bin/sh\n{script}\n")).unwrap();
-    fs::set_permissions(host.path(path), fs::Permissions::from_mode(0o755)).unwrap();
+    crate::host::tests::write_program(&host.path(path), &format!("#!/bin/sh\n{script}\n"));
 }
 
 fn desired(signed_by: KeySource) -> Desired {

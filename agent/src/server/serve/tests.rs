@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::{BufRead, BufReader, PipeReader, PipeWriter, Write, pipe};
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::thread::JoinHandle;
 
@@ -43,9 +42,7 @@ impl Agent {
 
     fn program(&self, name: &str, script: &str) {
         let path = self.root.path().join("usr/bin").join(name);
-        fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
-        fs::write(&path, format!("#!/bin/sh\n{script}\n")).expect("a file");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("its owner may");
+        host::tests::write_program(&path, &format!("#!/bin/sh\n{script}\n"));
     }
 
     fn send(&mut self, id: u64, body: Body) {

@@ -50,11 +50,12 @@ impl Odd {
     }
 
     fn program(&self, name: &str, script: &str) -> &Self {
-        use std::os::unix::fs::PermissionsExt;
         let path = self.bin.join(name);
         let script = script.replace("BIN", self.bin.to_str().expect("text"));
-        fs::write(&path, format!("#!/bin/sh\n{script}\n")).expect("a file");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("its owner may");
+        // A child of another test may inherit a file that is open here, and the kernel would then refuse to run it.
+        let mut write = std::process::Command::new("sh");
+        write.args(["-c", "printf '#!/bin/sh\\n%s\\n' \"$2\" >\"$1\" && chmod 755 \"$1\"", "sh"]);
+        assert!(write.arg(path).arg(script).status().expect("a shell").success());
         self
     }
 
