@@ -22,6 +22,7 @@ pub(crate) fn trials() -> Vec<Test> {
 fn switched_off() {
     let bench = Bench::with_engine("off", 3);
     bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
+    bench.on("n2", "sysctl -qw net.ipv4.ip_forward=0");
     bench.lab().stop_node("n3").unwrap();
     // Nobody knows whether n3 holds a swarm, so none is made; all else is done.
     let options = ["--connect-timeout", "3"];

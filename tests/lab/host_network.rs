@@ -6,6 +6,7 @@ use crate::support::{Bench, Test, confirmed};
 pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("virtual_machines_and_the_ipv6_route_outlast_an_installation", installation),
+        ("an_old_engine_still_closes_unpublished_ports_after_a_boot", closed_ports),
         ("dhcpcd_leaves_the_interfaces_of_containers_alone", dhcpcd),
         ("a_lost_route_or_a_blocked_bridge_fails_the_run", unknown_causes),
     ]
@@ -48,6 +49,22 @@ fn installation() {
     );
     bench.on("n1", MACHINES_ANSWER);
     bench.on("n1", HAS_IPV6_ROUTE);
+    bench.skep(&["plan", "--exit-code"]).exits(0);
+}
+
+fn closed_ports() {
+    let bench = Bench::with_engine("closed", 1);
+    // A kernel boots without forwarding, but a node of the lab inherits it.
+    bench.on("n1", "echo net.ipv4.ip_forward=0 >/etc/sysctl.d/00-kernel.conf");
+    bench.inventory(&[("n1", "manager")], "");
+    confirmed(&bench, "up").exits(0);
+    bench.lab().stop_node("n1").unwrap();
+    bench.lab().start_node("n1").unwrap();
+    bench.succeeds_on("n1", "docker node ls");
+    assert_eq!(
+        bench.on("n1", "iptables -S FORWARD | head -1; sysctl -n net.ipv4.ip_forward"),
+        "-P FORWARD DROP\n1\n"
+    );
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 

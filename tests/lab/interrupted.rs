@@ -44,7 +44,7 @@ fn ctrl_c() {
     let again = format!("skep -i {} up", bench.inventory_path().display());
     assert_eq!(summary["next"][0], again.as_str());
     // The step in hand was finished, and nothing after it begun.
-    bench.on("n1", "dpkg-query -W docker.io && test ! -e /etc/sysctl.d/60-skep-net.ipv4.ip_forward.conf");
+    bench.on("n1", "dpkg-query -W docker.io && test ! -e /var/lib/docker/swarm/state.json");
     assert_eq!(bench.journals(), 1);
     bench.skep(&["up", "--yes"]).exits(0);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);

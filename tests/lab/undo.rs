@@ -66,6 +66,8 @@ fn bare_again() {
     bench.inventory(&[("n1", "manager")], "engine: {options: {log-driver: json-file}}\n");
     bench.skep(&["runs"]).exits(0).says("no past runs");
     bench.skep(&["undo", "last"]).exits(2).says("no past run");
+    // With a bridge of its own, the node gets a file for forwarding.
+    bench.on("n1", "ip link add br0 type bridge; ip link add tap0 type veth peer name guest0; ip link set tap0 master br0 up");
     let before = state_of(&bench, "n1");
     bench.skep(&["up", "--yes"]).exits(0);
     let made = newest(&bench);

@@ -43,7 +43,7 @@ fn forwarding(subject: &InspectedHost<'_>) -> Finding {
         (None, _) => Finding::unknown("cannot tell whether packets are forwarded"),
         (Some("0"), _) if runs => Finding::warning("packets are not forwarded, so containers are cut off")
             .remedy("`skep up`, or on the host, until its next boot: `sysctl -w net.ipv4.ip_forward=1`"),
-        (Some("0"), _) => Finding::note("packets are not forwarded yet; `skep up` switches forwarding on"),
+        (Some("0"), _) => Finding::note("packets are not forwarded yet; the engine switches forwarding on"),
         (_, Some("0")) => Finding::warning("packets between containers on the same bridge bypass iptables")
             .remedy(
                 "on the host, until its next boot: `sysctl -w net.bridge.bridge-nf-call-iptables=1`; \

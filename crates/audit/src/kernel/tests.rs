@@ -462,7 +462,7 @@ fn forwarding_is_the_engines_to_switch_on_and_somebodys_to_switch_off() {
         (
             Some("0"),
             Some("1"),
-            "note: packets are not forwarded yet; `skep up` switches forwarding on",
+            "note: packets are not forwarded yet; the engine switches forwarding on",
             "warning: packets are not forwarded, so containers are cut off",
         ),
         (

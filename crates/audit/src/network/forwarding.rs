@@ -12,19 +12,21 @@ pub(crate) const IP_FORWARDING: Check = Check {
     family: Family::Network,
     title: "forwarding",
     explanation: "The host forwards the packets from and to containers. The engine switches forwarding on \
-        when it starts, and `skep up` writes it to /etc/sysctl.d. But a file that is read later, such as \
-        /etc/sysctl.conf or one of a hardening tool, can switch it off again whenever the settings are \
-        reloaded. The check reads all sysctl files in the order of sysctl(8), which reads /etc/sysctl.conf \
+        when it starts. But a file, such as /etc/sysctl.conf or one of a hardening tool, can switch it off \
+        again whenever the settings are reloaded. The check reads all sysctl files in the order of sysctl(8), which reads /etc/sysctl.conf \
         last, and in that of systemd, which reads it only if /etc/sysctl.d has a link to it. Debian 13 has \
         no such link. It is a warning if the last line about forwarding switches it off in either order. \
         It is also a warning if the chain `FORWARD` drops the packets on a bridge that is not Docker's. \
-        It is an error if the unused backend of iptables drops those of containers. It is a note if the engine is \
-        older than 28, because it then lets neighbours reach ports that are not published.",
+        It is an error if the unused backend of iptables drops those of containers. It is a note if a file switches \
+        forwarding on for an engine older than 28, because that engine then lets neighbours reach ports that are not published.",
     examine: |case| case.each(findings),
 };
 
 /// From this version on, an engine drops packets for unpublished ports, whatever the policy of `FORWARD` is.
 const CLOSES_PORTS: &str = "28";
+
+/// The file that skep writes if a host needs it. Earlier releases wrote it on each host.
+const SKEPS_FILE: &str = "/etc/sysctl.d/60-skep-net.ipv4.ip_forward.conf";
 
 /// The pattern of the lines that switch forwarding off.
 const FORWARDING_OFF: &str = r"net.ipv4.(ip_forward|conf.all.forwarding)\s*=\s*0";
@@ -48,10 +50,17 @@ fn open_ports(subject: &InspectedHost<'_>) -> Option<Finding> {
     let message = "a neighbour with a route to a bridge of this host reaches unpublished ports, unless your packet filter drops that";
     let note = Finding::note(message)
         .seen(format!("{}:{}", on.file, on.line), "forwarding is on before the engine starts");
-    Some(
-        note.seen("the engine", version)
-            .remedy(format!("Docker {CLOSES_PORTS} closes them: see `engine.source` in the inventory")),
-    )
+    let upgrade = format!("Docker {CLOSES_PORTS} closes them: see `engine.source` in the inventory");
+    let has_bridges = !subject.facts().surroundings.hardware.links.bridges.is_empty();
+    let remedy = if on.file == SKEPS_FILE && !has_bridges {
+        let node = &subject.node.name;
+        format!(
+            "unless {node} is a router or a VPN gateway: `rm {SKEPS_FILE}` there, and `skep node reboot {node}`"
+        )
+    } else {
+        upgrade
+    };
+    Some(note.seen("the engine", version).remedy(remedy))
 }
 
 fn blocked_bridges(subject: &InspectedHost<'_>) -> Vec<Finding> {

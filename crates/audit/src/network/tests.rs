@@ -444,6 +444,26 @@ fn forwarding() {
     expect(&audited, &IP_FORWARDING, Warning, "switches forwarding off", "/#&/' /etc/sysctl.d/70-hard.conf`");
 }
 
+#[test]
+fn an_old_engine_with_forwarding_from_the_boot_has_open_ports() {
+    use skep_agent::facts::Engine;
+    let advice = |file: &str| {
+        let members = [("n1", skep_inventory::model::Role::Manager)];
+        let world =
+            Audited::of(skep_world::World::new("home").manager("n1").swarm("c1", Some("home"), &members));
+        let world = world.facts("n1", |facts| {
+            let Engine::Running(engine) = &mut facts.engine else { panic!("its engine is off") };
+            engine.version = "26.1.5".to_owned();
+        });
+        let on = Setting { file: file.into(), line: 2, value: "1".into() };
+        let audited = network(world, "n1", |network| network.forwarding = vec![on]);
+        audited.verdicts(&IP_FORWARDING).iter().flat_map(|it| it.remedy.clone()).collect::<String>()
+    };
+    let of_skep = advice("/etc/sysctl.d/60-skep-net.ipv4.ip_forward.conf");
+    assert!(of_skep.contains("`rm /etc/sysctl.d/60-skep"), "{of_skep}");
+    assert!(advice("/etc/sysctl.d/99-vpn.conf").contains("Docker 28 closes them"));
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn the_advice_about_forwarding_touches_no_other_line() {

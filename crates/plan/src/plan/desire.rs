@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use serde_json::json;
 use skep_agent::facts::Support;
 use skep_agent::resource::{
-    Key, Problem, Resource, daemon, directory, dropin, exports, file, iptables, module, mount, packages,
-    sysctl, unit,
+    Key, Problem, Resource, daemon, directory, dropin, exports, file, iptables, module, mount, packages, unit,
 };
 use skep_inventory::model::{Inventory, Node, Share, ShareMount};
 use skep_inventory::sharing::{entries, mount_options, mounts, needs_nfs, required, served, source};
@@ -15,7 +14,7 @@ use super::bound::{self, PathState};
 use super::engine::{self, Part, UNIT};
 use super::projects::{self, Compose};
 use super::templates::{TemplateError, Texts};
-use super::{PhaseName, clones, first_login, placed, reboot, wait_for_shares};
+use super::{PhaseName, clones, first_login, forwarding, placed, reboot, wait_for_shares};
 use crate::cluster::{Choices, ClusterView, Host};
 use crate::rules::distribution;
 use crate::rules::kernel::missing_nfs;
@@ -42,6 +41,8 @@ pub(super) struct Traits {
     in_swarm: bool,
     /// Whether it has bridges that are not Docker's.
     has_bridges: bool,
+    /// Whether skep has to switch forwarding on, and cannot leave that to the engine.
+    needs_forwarding: bool,
     /// Whether the running kernel has AppArmor. The engine then needs `apparmor_parser`.
     apparmor: bool,
     /// Whether the kernel has all options that the inventory's shares need on this node.
@@ -64,7 +65,7 @@ impl Traits {
     /// The traits for which `want` returns all resources that any host may need.
     fn bare() -> Self {
         let modules = MODULES.iter().map(|(name, _)| *name).collect();
-        Self { apparmor: true, nfs: true, modules, ..Self::default() }
+        Self { needs_forwarding: true, apparmor: true, nfs: true, modules, ..Self::default() }
     }
 
     /// The traits of a host.
@@ -75,7 +76,8 @@ impl Traits {
             engine_present: facts.engine.is_installed(),
             data: facts.swarm_files.root.clone().filter(|_| facts.engine.is_installed()),
             in_swarm: !facts.swarm_files.certificate.is_empty(),
-            has_bridges: !facts.surroundings.hardware.links.bridges.is_empty(),
+            has_bridges: forwarding::has_bridges(host),
+            needs_forwarding: forwarding::is_needed(host),
             apparmor: facts.kernel.apparmor,
             nfs: missing_nfs(inventory, node, facts).is_empty(),
             exports: host.exports().cloned(),
@@ -196,8 +198,9 @@ fn want(
     let fetching = part.leftovers.into_iter().chain(part.ways).chain(before);
     let mut wanted = Vec::from_iter(fetching.map(phase(PhaseName::Packages)));
     // A package starts its engine at once; see `forwarding`.
+    let mut forwarding = traits.needs_forwarding.then(forwarding::of_ipv4);
     let is_forwarding_early = traits.has_bridges && !traits.engine_present;
-    wanted.extend(is_forwarding_early.then(forwarding).map(phase(PhaseName::Packages)));
+    wanted.extend(forwarding.take_if(|_| is_forwarding_early).map(phase(PhaseName::Packages)));
     let mut packages = packages(inventory, node, traits);
     // All packages are installed at once if no repository has to be set up and no package removed before the engine's.
     if !traits.engine_present
@@ -218,8 +221,7 @@ fn want(
     wanted.push((iptables_phase, Resource::Iptables(traits.iptables.clone())));
     let engine = part.packages.map(Resource::Packages).into_iter().chain(part.kept).chain(after);
     wanted.extend(engine.map(phase(engine_phase)));
-    wanted.extend(modules(traits).map(phase(PhaseName::Kernel)));
-    wanted.extend((!is_forwarding_early).then(forwarding).map(phase(PhaseName::Kernel)));
+    wanted.extend(modules(traits).chain(forwarding).map(phase(PhaseName::Kernel)));
     wanted.extend(reboot::wanted(inventory.boot.manage, &traits.controllers).map(phase(PhaseName::Kernel)));
     wanted.push((PhaseName::Engine, running(UNIT)));
     wanted.extend(part.users.map(phase(PhaseName::Engine)));
@@ -259,11 +261,6 @@ fn modules(traits: &Traits) -> impl Iterator<Item = Resource> {
         .modules
         .iter()
         .map(|name| Resource::Module(module::Desired { name: (*name).to_owned(), at_boot: true }))
-}
-
-/// The engine sets this value when it starts. The file keeps a later `sysctl --system` from changing it back.
-fn forwarding() -> Resource {
-    Resource::Sysctl(sysctl::Desired { key: "net.ipv4.ip_forward".to_owned(), value: "1".to_owned() })
 }
 
 fn running(name: &str) -> Resource {

@@ -3,11 +3,34 @@
 //! An engine that has to switch forwarding on itself also lets `FORWARD` drop all other packets, which cuts off virtual machines on
 //! a bridge (docker/for-linux#949). A kernel that forwards IPv6 ignores routers, unless `accept_ra` is 2 (docker/for-linux#1373).
 
-use skep_agent::resource::{Change, Kind, sysctl};
+use skep_agent::resource::{Change, Key, Kind, Observed, Resource, sysctl};
 use skep_inventory::model::Inventory;
 
 use crate::cluster::Host;
 use crate::rules::engine_options;
+
+const IPV4: &str = "net.ipv4.ip_forward";
+
+/// Forwarding of IPv4, now and after each boot.
+pub(super) fn of_ipv4() -> Resource {
+    Resource::Sysctl(sysctl::Desired { key: IPV4.to_owned(), value: "1".to_owned() })
+}
+
+/// Whether a host needs [`of_ipv4`]: it has bridges of its own, or something has switched forwarding off under its engine.
+///
+/// Other hosts leave forwarding to the engine. Before Docker 28, only its policy `DROP` keeps neighbours from ports that are
+/// not published (moby/moby#50566).
+pub(super) fn is_needed(host: &Host) -> bool {
+    let is_off = matches!(
+        host.observed.get(&Key::Sysctl(IPV4.to_owned())),
+        Some(Ok(Observed::Sysctl(now))) if now.running.as_deref() == Some("0")
+    );
+    has_bridges(host) || (is_off && host.engine().is_some())
+}
+
+pub(super) fn has_bridges(host: &Host) -> bool {
+    !host.facts.surroundings.hardware.links.bridges.is_empty()
+}
 
 /// The changes that must come before an engine starts with its new options.
 pub(super) fn of_ipv6(inventory: &Inventory, host: &Host) -> Vec<Change> {
@@ -36,6 +59,7 @@ fn set(key: String, before: &str, after: &str) -> Option<Change> {
 mod tests {
     use skep_agent::facts::links::{Bridge, Forwarding, Links};
 
+    use super::*;
     use crate::plan::tests::{bare, see, titles};
     use crate::plan::{desire, make};
     use crate::world::World;
@@ -56,7 +80,22 @@ mod tests {
         let titles = titles(&make(&world.view()));
         let place = |words: &str| titles.iter().position(|title| title.contains(words)).expect(words);
         let order =
-            ["eth0/7.accept_ra to 2", "conf.all.forwarding to 1", "ip_forward to 1", "docker.io"].map(place);
+            ["eth0/7.accept_ra to 2", "conf.all.forwarding to 1", "ip_forward", "docker.io"].map(place);
         assert!(order.is_sorted(), "{titles:?}");
+    }
+
+    #[test]
+    fn other_hosts_leave_forwarding_to_their_engines_unless_it_has_gone_off() {
+        for (value, is_planned) in [("1", false), ("0", true)] {
+            let members = [("n1", skep_inventory::model::Role::Manager)];
+            let mut world = World::new("home").manager("n1").swarm("c1", Some("home"), &members);
+            let keys = desire::keys(&world.inventory, &world.inventory.nodes[0], &world.choices);
+            let host = world.host_mut("n1");
+            see(host, keys, bare);
+            let now = sysctl::Observed { running: Some(value.to_owned()), configured: None };
+            host.observed.insert(Key::Sysctl(IPV4.to_owned()), Ok(Observed::Sysctl(now)));
+            let titles = titles(&make(&world.view()));
+            assert_eq!(titles.iter().any(|title| title.contains(IPV4)), is_planned, "{titles:?}");
+        }
     }
 }

@@ -153,16 +153,16 @@ mod tests {
 
     #[test]
     fn only_nodes_with_something_to_do_run_them() {
-        let kernel = |limit| {
+        let engine = |limit| {
             let hooks = vec![
-                hook("a", When::Before, HookPhase::Kernel, nodes(&["n1", "n2"])),
+                hook("a", When::Before, HookPhase::Engine, nodes(&["n1", "n2"])),
                 hook("m", When::Before, HookPhase::Mounts, HookPlace::Controller),
             ];
-            let titles = steps(hooks, limit, PhaseName::Kernel);
+            let titles = steps(hooks, limit, PhaseName::Engine);
             titles.iter().filter(|title| title.contains("hook")).cloned().collect::<Vec<_>>()
         };
-        assert_eq!(kernel(None), ["n1 hook a, before kernel: do a", "n2 hook a, before kernel: do a"]);
-        assert_eq!(kernel(Some("n2")), ["n2 hook a, before kernel: do a"]);
+        assert_eq!(engine(None), ["n1 hook a, before engine: do a", "n2 hook a, before engine: do a"]);
+        assert_eq!(engine(Some("n2")), ["n2 hook a, before engine: do a"]);
         assert!(
             steps(
                 vec![hook("m", When::Before, HookPhase::Mounts, HookPlace::Controller)],

@@ -41,7 +41,7 @@ pub(super) fn bare(key: &Key) -> Observed {
             configured: None,
         }),
         Key::Sysctl(_) => {
-            Observed::Sysctl(sysctl::Observed { running: Some("0".to_owned()), configured: None })
+            Observed::Sysctl(sysctl::Observed { running: Some("1".to_owned()), configured: None })
         }
         Key::Daemon(()) => {
             Observed::Daemon(daemon::Observed { text: None, running: false, stale: false, written: vec![] })
@@ -277,8 +277,8 @@ fn bare_hosts_get_everything_in_order() {
     let plan = make(&on_bare_hosts(World::new("home").manager("n1").worker("n2")).view());
     assert!(plan.refusals.is_empty() && plan.problems.is_empty(), "{plan:?}");
     let phases: Vec<_> = plan.phases.iter().map(|phase| phase.name).collect();
-    use PhaseName::{Engine, Kernel, Labels, Packages, Swarm};
-    assert_eq!(phases, [Packages, Kernel, Engine, Swarm, Labels]);
+    use PhaseName::{Engine, Labels, Packages, Swarm};
+    assert_eq!(phases, [Packages, Engine, Swarm, Labels]);
     insta::assert_snapshot!(titles(&plan).join("\n"));
 }
 
