@@ -284,7 +284,7 @@ mod tests {
                 "#!/bin/sh\ntest -s {root}$3 && test $3 = /etc/sudoers.d/skep-pi && echo \"$3:1: bad\" >&2; exit {exit}\n",
                 root = root.path().display()
             );
-            host.write_atomically("/usr/sbin/visudo", text.as_bytes(), 0o755, uid, gid).unwrap();
+            crate::host::tests::write_program(&host.path("/usr/sbin/visudo"), &text);
         };
         visudo(1);
         let fault = Account::apply(&change, &host, &mut |_| ()).unwrap_err();

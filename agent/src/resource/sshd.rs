@@ -227,12 +227,11 @@ mod tests {
     /// A host with these files. `in_force` is the server's value of `PasswordAuthentication`.
     fn host(root: &Path, in_force: &str, files: &[(&str, &str)]) -> Host {
         let host = Host::at(root);
-        let (uid, gid) = host.owner().unwrap();
         let sshd = format!("#!/bin/sh\necho 'port 22\npasswordauthentication {in_force}'\n");
         for (program, text) in
             [("sshd", sshd.as_str()), ("systemctl", "#!/bin/sh\necho ActiveState=inactive\n")]
         {
-            host.write_atomically(format!("/usr/sbin/{program}"), text.as_bytes(), 0o755, uid, gid).unwrap();
+            crate::host::tests::write_program(&host.path(format!("/usr/sbin/{program}")), text);
         }
         host.write_system_file("/run/systemd/system/x", "").unwrap();
         for (path, text) in files {

@@ -70,7 +70,6 @@ fn script<'a>(name: &'a str, text: &'a str, values: &'a [(&'a str, &'a str)]) ->
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::os::unix::fs::PermissionsExt;
     use std::path::Path;
     use std::process::Command;
 
@@ -81,8 +80,8 @@ mod tests {
     /// Runs the script `engine` with all its paths and commands below `dir`.
     fn engine(dir: &Path, member: &str) {
         for name in ["systemctl", "docker"] {
-            fs::write(dir.join(name), "#!/bin/sh\n").unwrap();
-            fs::set_permissions(dir.join(name), fs::Permissions::from_mode(0o755)).unwrap();
+            // The folder may have it from an earlier run.
+            let _ = std::os::unix::fs::symlink("/usr/bin/true", dir.join(name));
         }
         let text = ENGINE
             .replace("@ROOT@", &shell_word(dir.to_str().unwrap()))

@@ -111,7 +111,6 @@ pub async fn fetch_state(session: &HostSession, most: u64) -> Result<Vec<u8>, Fa
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::os::unix::fs::PermissionsExt;
     use std::process::Command;
 
     use super::super::script::filled;
@@ -120,9 +119,8 @@ mod tests {
     /// Runs a script in a folder of its own. The engine's commands do nothing there.
     fn run(script: &str, root: &Path, archive: &str) {
         for name in ["systemctl", "docker", "perl"] {
-            let path = root.join(name);
-            fs::write(&path, "#!/bin/sh\n").unwrap();
-            fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+            // The folder may have it from an earlier run.
+            let _ = std::os::unix::fs::symlink("/usr/bin/true", root.join(name));
         }
         let values =
             [("@ROOT@", root.to_str().unwrap()), ("@ARCHIVE@", archive), ("@KEY@", ""), ("@REQUEST@", "{}")];

@@ -122,9 +122,11 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name).display().to_string();
         let given = path("given");
-        std::fs::write(path("chpasswd"), format!("#!/bin/sh\ncat > {given}\n")).unwrap();
-        std::fs::write(path("gpasswd"), format!("#!/bin/sh\necho \"$@\" >> {given}\n")).unwrap();
-        Command::new("chmod").args(["755", &path("chpasswd"), &path("gpasswd")]).status().unwrap();
+        for (name, script) in [("chpasswd", "cat >"), ("gpasswd", "echo \"$@\" >>")] {
+            // The kernel runs no file that this process has open for writing, and a child of another test may inherit that.
+            std::fs::write(path("text"), format!("#!/bin/sh\n{script} {given}\n")).unwrap();
+            assert!(Command::new("install").args([path("text"), path(name)]).status().unwrap().success());
+        }
         std::fs::write(path("presets"), presets).unwrap();
         // The accounts and files are simulated. The rest is the real program.
         let hashes: String = hashes.iter().map(|(user, hash)| format!("{user} => '{hash}', ")).collect();
