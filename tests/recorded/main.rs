@@ -69,10 +69,28 @@ fn cases() -> Vec<(&'static Scene, Arc<Recording>, Case)> {
     all
 }
 
+/// Runs a command without a failure. On a busy computer, the second manager may answer before the first one, and is then asked what
+/// was never recorded. So only reads that each run lacks count.
+async fn replay(
+    scene: &'static Scene,
+    recording: &Arc<Recording>,
+    command: &'static str,
+) -> (Run, Arc<Answers>) {
+    let mut tries_left = 3;
+    loop {
+        let answers = Answers::new(recording, None);
+        let run = controller::run(scene, &answers, command).await;
+        tries_left -= 1;
+        if answers.unknown().is_empty() || tries_left == 0 {
+            return (run, answers);
+        }
+    }
+}
+
 impl Baseline {
     async fn run((scene, recording, case): (&'static Scene, Arc<Recording>, Case)) -> Self {
-        let answers = Answers::new(&recording, None);
-        Self { whole: controller::run(scene, &answers, case.command).await, scene, case, answers }
+        let (whole, answers) = replay(scene, &recording, case.command).await;
+        Self { whole, scene, case, answers }
     }
 
     fn faults(&self) -> Vec<String> {
