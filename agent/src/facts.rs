@@ -10,6 +10,7 @@ pub mod kernel_options;
 pub mod links;
 pub mod member_network;
 pub mod network;
+pub mod network_mounts;
 pub mod own_mounts;
 pub mod port_holders;
 pub mod project_state;

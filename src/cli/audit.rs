@@ -22,6 +22,8 @@ use crate::run::console::file_warnings;
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, read_chosen};
+use crate::run::nodes::connections::{Access, Connections};
+use crate::run::nodes::share_trials;
 use crate::run::options::Common;
 use crate::run::{Run, exit};
 
@@ -74,12 +76,27 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     };
     let (reach, services) = tokio::join!(reach, probes::services::read(&view, &fleet.sessions));
     let services = services.as_ref();
-    let plan = Some(&skep_plan::plan::make(&ClusterView { choices: Choices::default(), ..view.clone() }));
-    let case = CheckInput { view: &view, plan, unreachable, reach: reach.as_ref(), deep: None, services };
-    let deep =
-        if command.deep { Some(probes::shares::drive(&case, &fleet.sessions, run.id()).await) } else { None };
-    let case = CheckInput { deep: deep.as_ref(), ..case };
-    let report = Report::new(inventory.name.clone(), nodes(&view), skep_audit::examine(&case));
+    let plan = &skep_plan::plan::make(&ClusterView { choices: Choices::default(), ..view.clone() });
+    let mut deep = None;
+    if command.deep {
+        deep = Some(
+            probes::shares::drive(&view, &fleet.sessions, run.id(), &|node, _| view.choices.includes(node))
+                .await,
+        );
+    }
+    let connections = Connections { run: &run, fleet: &fleet, access: &Access::default() };
+    let is_due = |_: &_, host: &_, share: &_| !skep_audit::has_silent_server(&inventory, host, share);
+    let of_trials = share_trials::of_missing_shares(connections, plan, is_due).await;
+    let case = CheckInput {
+        view: &view,
+        plan: Some(plan),
+        unreachable,
+        reach: reach.as_ref(),
+        deep: deep.as_ref(),
+        services,
+    };
+    let report =
+        Report::new(inventory.name.clone(), nodes(&view), skep_audit::examine_with(&case, of_trials));
     let report =
         Report { unreachable: unreachable.clone(), obstacles: fleet.obstacles.clone(), reach, ..report };
     let kept = files.tell(&run.reporter, run.id(), &report);

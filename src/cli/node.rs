@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
 use skep_event::Command;
 use skep_inventory::HostArg;
-use skep_inventory::edit::{NewNode, add_node, free_name, set_host, set_role};
+use skep_inventory::edit::{NewNode, add_node, add_to_clients, free_name, set_host, set_role};
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::join;
 use skep_plan::cluster::quorum::one_more;
@@ -152,7 +152,7 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
         return Err(failure.help("leave it out: skep uses the next free names"));
     }
     let inventory = load_without_files(common)?;
-    let mut names: Vec<String> = inventory.nodes.into_iter().map(|node| node.name.0).collect();
+    let mut names: Vec<String> = inventory.nodes.iter().map(|node| node.name.0.clone()).collect();
     let mut new = Vec::new();
     for at in hosts {
         let name = name.clone().unwrap_or_else(|| free_name(names.iter().map(String::as_str)));
@@ -160,13 +160,20 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
         new.push(NewNode { name, at, role: Some(role) });
     }
     let change = InventoryChange::prepare(common, |path, text| {
-        new.iter().try_fold(text.to_owned(), |text, node| add_node(path, &text, node))
+        let add =
+            |text: String, node: &NewNode| add_to_clients(path, &add_node(path, &text, node)?, &node.name);
+        new.iter().try_fold(text.to_owned(), add)
     });
     let help = (role == Role::Manager && new.len() % 2 == 1)
         .then(|| "add managers two at a time, or leave out `--role manager`".to_owned());
     let change = change.map_err(|failure| advised(failure, help))?;
     let names: Vec<NodeName> = new.into_iter().map(|node| NodeName(node.name)).collect();
-    let note = format!("added {} to {}", join(&names), common.inventory.display());
+    let mut note = format!("added {} to {}", join(&names), common.inventory.display());
+    for (before, after) in inventory.shares.iter().zip(&change.inventory.shares) {
+        if before.clients != after.clients {
+            note += &format!(", and to the clients of the share `{}`", after.name);
+        }
+    }
     bring_up(common, names, &change.by(Command::NodeAdd, note), &Changing::default()).await
 }
 

@@ -5,3 +5,4 @@ pub(super) mod due;
 pub(super) mod joined;
 pub(super) mod outcome;
 pub(crate) mod probes;
+pub(super) mod shares;

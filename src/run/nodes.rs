@@ -12,5 +12,6 @@ pub(crate) mod manager;
 pub(super) mod outdated;
 pub(super) mod read_hosts;
 pub(super) mod settle;
+pub(crate) mod share_trials;
 pub(super) mod unread;
 mod written_files;

@@ -8,6 +8,7 @@ use super::engine::setup::{Command, broken_runtime};
 use super::inspection::nfs::declared::{self, Declared};
 use super::links::Links;
 use super::member_network::MemberNetwork;
+use super::network_mounts::{self, NetworkMount};
 use super::read::mount_table;
 use crate::devices::{self, LIST};
 use crate::host::failing::{self, Failing, has_errors};
@@ -19,6 +20,9 @@ use crate::resource::disk::OURS;
 pub struct Hardware {
     /// The disks that it mounts at boot, without those of the system.
     pub disks: Vec<DataDisk>,
+    /// The shares that it has mounted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shares: Vec<NetworkMount>,
     /// The listed devices that are not connected.
     pub missing: Vec<PathBuf>,
     /// Those that were connected again since a container got them.
@@ -65,8 +69,10 @@ pub enum DiskState {
 
 impl Hardware {
     pub(crate) fn read(host: &Host) -> Self {
-        let declared: Vec<_> = declared::read(host).into_iter().filter(is_data_disk).collect();
-        let table = if declared.is_empty() { Vec::new() } else { mount_table(host, "self") };
+        let mut declared = declared::read(host);
+        let table = mount_table(host, "self");
+        let shares = network_mounts::find(&table, &declared);
+        declared.retain(is_data_disk);
         let pool_of = |disk: &Declared| {
             declared.iter().find(|pool| has_branch_on(pool, &disk.at)).map(|pool| pool.at.clone())
         };
@@ -91,6 +97,7 @@ impl Hardware {
             }
         };
         Self {
+            shares,
             disks: declared.iter().map(disk).collect(),
             missing: text(host, LIST)
                 .lines()

@@ -14,7 +14,7 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChang
 mod advice;
 pub mod declared;
 mod rest;
-mod stale;
+pub(crate) mod stale;
 mod unit_name;
 
 pub use unit_name::unit_name;

@@ -46,6 +46,7 @@ use skep_plan::rules::InspectedHost;
 pub use case::CheckInput;
 pub use compare::{CHANGES_VERSION, Change, ChangeKind, Changes, NodeChange, NodeChanged};
 pub use deep::Deep;
+pub use nfs::has_silent_server;
 pub use nfs::wanted as shares_wanted;
 pub use report::{AUDIT_VERSION, AuditedNode, PathMtu, Protocol, Reach, ReadError, Report, Try, TryResult};
 pub use services::Services;
@@ -228,10 +229,18 @@ pub fn check(id: &str) -> Option<&'static Check> {
 /// Of the notes, those with a remedy come first, and the other ones about
 /// the kernel last. Then the order is that of [`CHECKS`].
 pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
+    examine_with(case, Vec::new())
+}
+
+/// Like [`examine`], with the findings of the trial mounts of shares.
+pub fn examine_with(case: &CheckInput<'_>, of_trials: Vec<Finding>) -> Vec<Finding> {
     let judged = CHECKS.iter().flat_map(|check| {
         (check.examine)(case).into_iter().map(|verdict| Finding { check: check.id.to_owned(), ..verdict })
     });
-    let mut verdicts: Vec<_> = judged.collect();
+    let of_trials = of_trials
+        .into_iter()
+        .map(|verdict| Finding { check: nfs::answers::ANSWERS.id.to_owned(), ..verdict });
+    let mut verdicts: Vec<_> = judged.chain(of_trials).collect();
     verdicts.iter_mut().for_each(|verdict| accepted::apply(&case.inventory().swarm.accepted, verdict));
     open_steps::stops::add_unexplained(case, &mut verdicts);
     verdicts.sort_by_cached_key(|finding| {

@@ -11,9 +11,10 @@ pub(super) mod used;
 pub(super) mod volumes;
 
 use skep_agent::facts::inspection::nfs::Wanted;
-use skep_agent::facts::inspection::nfs::rpc::{PORT, Server};
+use skep_agent::facts::inspection::nfs::rpc::{Answer, PORT, Server};
 use skep_inventory::model::{Inventory, NodeName, Share, ShareMount};
 use skep_inventory::sharing;
+use skep_plan::cluster::Host;
 use skep_plan::plan::bound;
 use skep_plan::rules::{SKEP_UP, or_ok};
 
@@ -38,4 +39,11 @@ pub(super) fn server_of(inventory: &Inventory, share: &Share, mount: &ShareMount
         return None;
     }
     Some(Server::at(&address, option("port=").and_then(|port| port.parse().ok()).unwrap_or(PORT)))
+}
+
+/// Whether a host's inspection has found that the server of a share does not serve NFS. A trial mount would only wait.
+pub fn has_silent_server(inventory: &Inventory, host: &Host, share: &Share) -> bool {
+    let server = share.mount.as_ref().and_then(|mount| server_of(inventory, share, mount));
+    let answer = server.and_then(|server| host.facts.nfs()?.answers.get(&server));
+    answer.is_some_and(|answer| !matches!(answer, Answer::Serves(_)))
 }

@@ -213,6 +213,38 @@ impl<'a> ContainerMount<'a> {
 }
 
 view! {
+    /// The engine's answer about one container.
+    ContainerDetails
+}
+
+impl<'a> ContainerDetails<'a> {
+    /// The name of its image.
+    pub fn image(self) -> &'a str {
+        text(&self.0["Config"]["Image"])
+    }
+
+    /// The user that it starts as, from its service or its image. Empty for root.
+    pub fn user(self) -> &'a str {
+        text(&self.0["Config"]["User"])
+    }
+
+    /// Its variables, with those of its image.
+    pub fn variables(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        items(&self.0["Config"]["Env"]).filter_map(|variable| text(variable).split_once('='))
+    }
+
+    /// Its program, followed by the arguments.
+    pub fn command(self) -> impl Iterator<Item = &'a str> {
+        std::iter::once(&self.0["Path"]).chain(items(&self.0["Args"])).map(text)
+    }
+
+    /// Its mounts.
+    pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
+        items(&self.0["Mounts"]).map(ContainerMount)
+    }
+}
+
+view! {
     /// The state of a command in a container.
     Exec
 }

@@ -90,7 +90,7 @@ mod swarm;
 mod volume;
 
 pub use activity::Activity;
-pub use container::{Container, ContainerMount, ContainerState, Exec};
+pub use container::{Container, ContainerDetails, ContainerMount, ContainerState, Exec};
 pub use container_file::ContainerFile;
 pub use gateway_bridge::GatewayBridge;
 pub use info::{ClusterInfo, Info, Membership};

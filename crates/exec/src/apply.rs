@@ -20,6 +20,7 @@ mod odd_managers;
 mod outcome;
 mod overlay;
 mod past_members;
+pub mod permissions;
 mod place;
 mod port;
 mod power_off;

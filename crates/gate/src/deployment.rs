@@ -14,6 +14,7 @@ use skep_stack::pins::{self, NewLabel};
 use skep_stack::plan::{Images, Options, Planned, ServiceAction, ServiceChange, Versions, plan};
 use skep_stack::plugins::{self, Plugin};
 use skep_stack::removals::{self, Removal};
+use skep_stack::share_volumes;
 use skep_stack::trial::VolumeTrouble;
 use skep_stack::volumes::folder;
 use skep_volumes::new_pins::{self, NewPins};
@@ -24,8 +25,15 @@ use crate::switch::{self, Engines};
 use crate::{Origin, StackChange};
 
 /// What completes the plan after the comparison, in this order. A pass gets the swarm of [`Draft`].
-const PASSES: &[fn(&Deployment<'_>, &SwarmSnapshot, &mut Planned)] =
-    &[replace_held_services, label_volumes, add_folders, add_plugins, add_removals, mark_commit];
+const PASSES: &[fn(&Deployment<'_>, &SwarmSnapshot, &mut Planned)] = &[
+    replace_held_services,
+    end_engines_copy,
+    label_volumes,
+    add_folders,
+    add_plugins,
+    add_removals,
+    mark_commit,
+];
 
 /// Everything that the plan is made from.
 pub struct Deployment<'a> {
@@ -182,6 +190,10 @@ fn replace_held_services(input: &Deployment<'_>, _: &SwarmSnapshot, planned: &mu
     }
     planned.unsettled.clear();
     planned.shown.unsettled.clear();
+}
+
+fn end_engines_copy(input: &Deployment<'_>, _: &SwarmSnapshot, planned: &mut Planned) {
+    planned.work.iter_mut().for_each(|work| share_volumes::end_engines_copy(work, input.inventory));
 }
 
 fn label_volumes(input: &Deployment<'_>, _: &SwarmSnapshot, Planned { shown, .. }: &mut Planned) {

@@ -2,6 +2,7 @@
 //! it: comments, order, style.
 
 mod change;
+mod clients;
 mod outline;
 
 use std::path::Path;
@@ -19,6 +20,7 @@ use super::yaml::scalar;
 
 pub use change::{HostName, add_first_login};
 pub use change::{remove_node, set_host, set_role};
+pub use clients::add_to_clients;
 
 /// A node to add. Missing values come from the inventory's defaults.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,8 +11,8 @@ use super::nfs4_path;
 /// Mount options that skep always sets. With them, a host boots even if the NFS server does not answer.
 const MOUNT_OPTIONS: &[&str] = &["_netdev", "nofail", "noatime"];
 
-/// The NFS version if the inventory names none. It is the newest version; nfs-utils and every kernel since 4.0 support
-/// it.
+/// The NFS version of a node's share, if the inventory names none. It is the newest version; nfs-utils and every kernel since
+/// 4.0 support it.
 pub const NFS_VERSION: &str = "4.2";
 
 /// Whether nodes need programs for NFS. All get them, so that they are ready for a stack's own volumes.
@@ -48,10 +48,25 @@ pub fn mount_options(inventory: &Inventory, share: &Share, mount: &ShareMount) -
     let own = match credentials(inventory, share) {
         Some(login) => Some(format!("credentials={}", login.to.display())),
         None if share.is_smb() => Some("guest".to_owned()),
+        None if negotiates(share) => None,
         None => nfs_version(&mount.options).is_none().then(|| format!("vers={NFS_VERSION}")),
     };
     let more = own.iter().chain(&mount.options).map(String::as_str);
     MOUNT_OPTIONS.iter().copied().chain(more).collect::<Vec<_>>().join(",")
+}
+
+/// Whether nodes use the highest version of NFS that the server has: it is not a node, and the inventory names no version.
+pub fn negotiates(share: &Share) -> bool {
+    let has_version = share.mount.as_ref().is_some_and(|mount| nfs_version(&mount.options).is_some());
+    share.elsewhere.is_some() && !share.is_smb() && !has_version
+}
+
+/// The type of the file system for mount(8). Only `nfs` allows version 3.
+pub fn mount_type(share: &Share, mount: &ShareMount) -> &'static str {
+    if share.is_smb() {
+        return "cifs";
+    }
+    if negotiates(share) || wanted_version(mount) == "3" { "nfs" } else { "nfs4" }
 }
 
 /// The file with the login for an SMB share.
@@ -80,10 +95,11 @@ pub fn server_address(inventory: &Inventory, share: &Share) -> String {
 }
 
 /// Options that the finished mount must show.
-pub fn required(mount: &ShareMount) -> Vec<String> {
+pub fn required(share: &Share, mount: &ShareMount) -> Vec<String> {
     // For `vers=4`, the kernel shows the minor version that client and server agreed on.
     let version = wanted_version(mount);
-    if version == "4" { Vec::new() } else { vec![format!("vers={version}")] }
+    let is_open = share.is_smb() || negotiates(share) || version == "4";
+    if is_open { Vec::new() } else { vec![format!("vers={version}")] }
 }
 
 /// The NFS version that a mount asks for, such as `4.2`.

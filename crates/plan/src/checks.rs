@@ -5,6 +5,7 @@ pub mod engines;
 pub mod leftovers;
 pub mod member_settings;
 pub mod name_servers;
+pub mod partly_shared;
 pub mod routing;
 pub mod shares;
 pub mod statement;

@@ -42,7 +42,7 @@ mod systems;
 pub mod task_effect;
 pub mod templates;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod time_service;
 mod turns;
 pub mod underlay;

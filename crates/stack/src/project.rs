@@ -9,6 +9,7 @@ mod memory;
 pub mod parts;
 pub mod patience;
 pub mod secrets;
+pub mod share_volumes;
 pub mod sync;
 #[cfg(test)]
 mod tests;

@@ -3,6 +3,9 @@
 use skep_base::fetch::{Asker, Cause};
 use skep_docker::{Task, TaskState, names_missing_image};
 
+use crate::first_copy::is_refused_owner;
+use crate::trial::{self, Volume};
+
 /// The name of a task for people: `web_app.2`.
 pub fn task_name(service: &str, task: &Task) -> String {
     task.slot().map_or_else(|| service.to_owned(), |slot| format!("{service}.{slot}"))
@@ -21,11 +24,28 @@ pub fn cause(task: &Task) -> String {
         ("", Some(code)) => format!("its container ended with exit code {code}"),
         ("", None) => task.message().unwrap_or("it does not run").to_owned(),
         (error, _) if error.contains("unhealthy container") => "its health check failed".to_owned(),
+        (error, _)
+            if is_refused_owner(error)
+                && let Some(cause) = refused_owner(task, error) =>
+        {
+            cause
+        }
         (error, _) => {
             let error = without_passwords(error.trim_start_matches("task: "));
             hint(&error).map_or(error.clone(), |hint| format!("{error}; {hint}"))
         }
     }
+}
+
+/// The cause and the fix if the engine could not give an NFS volume of a task the image's files. None if it names no such volume.
+fn refused_owner(task: &Task, error: &str) -> Option<String> {
+    let is_named = |volume: Volume| error.contains(&format!("/{}/_data", volume.name));
+    let mount = task.template().mounts().find(|mount| trial::of_mount(*mount).is_some_and(is_named))?;
+    let (target, read_only) = (mount.target(), if mount.is_writable() { "" } else { "ro," });
+    Some(format!(
+        "the NFS server does not let Docker give the volume to the owner of the image's {target}; in the service's `volumes`, \
+         end its line with `{target}:{read_only}nocopy`; a volume with `share:` only needs a new deployment, and also gets the image's files"
+    ))
 }
 
 /// What to do about a message of an engine or a program, if skep knows it.
@@ -96,5 +116,16 @@ mod tests {
             let cause = super::cause(&serde_json::json!({"Status": {"Err": error}}).into());
             assert!(cause.contains(part), "{cause}");
         }
+    }
+
+    #[test]
+    fn a_refused_owner_of_an_nfs_volume_names_the_line_to_add() {
+        let options = serde_json::json!({"DriverConfig": {"Options": {"type": "nfs", "o": "addr=10.0.0.1", "device": ":/x"}}});
+        let mount = serde_json::json!({"Type": "volume", "Source": "s_site", "Target": "/html", "VolumeOptions": options});
+        let error = "failed to copy file info for /var/lib/docker/volumes/s_site/_data: lchown \
+                     /var/lib/docker/volumes/s_site/_data: operation not permitted";
+        let task =
+            serde_json::json!({"Spec": {"ContainerSpec": {"Mounts": [mount]}}, "Status": {"Err": error}});
+        assert!(super::cause(&task.into()).contains("end its line with `/html:nocopy`"));
     }
 }

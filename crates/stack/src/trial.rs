@@ -10,6 +10,8 @@ use skep_inventory::nfs_options::{address, is_ip};
 /// Where the volumes are mounted, for a moment and for no other process.
 const POINT: &str = "/run/skep-volume-trial";
 
+const NO_ANSWER: &str = "the server did not answer within 15 seconds";
+
 /// A volume that the engine mounts from an NFS server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Volume {
@@ -36,19 +38,40 @@ pub enum VolumeTrouble {
 
 /// The NFS volumes of a service. Leaves out those with templates, which are different on each node.
 pub fn volumes(spec: &Spec) -> BTreeSet<Volume> {
-    let volume = |mount: Mount<'_>| {
-        let volume = Volume {
-            name: mount.source()?.to_owned(),
-            kind: mount.options().file_system()?.to_owned(),
-            options: mount.options().mount_options().to_owned(),
-            device: mount.options().device().unwrap_or_default().to_owned(),
-        };
-        let is_local = mount.plugin().is_none();
-        let is_fixed =
-            ![&volume.name, &volume.options, &volume.device].iter().any(|text| text.contains("{{"));
-        (is_local && is_fixed && ["nfs", "nfs4"].contains(&volume.kind.as_str())).then_some(volume)
+    spec.mounts().filter_map(of_mount).collect()
+}
+
+pub(crate) fn of_mount(mount: Mount<'_>) -> Option<Volume> {
+    of_options(mount.source().filter(|_| mount.plugin().is_none())?, mount.options())
+}
+
+/// The volume with this name and these options. None unless it is on an NFS server, and the same on each node.
+pub fn of_options(name: &str, options: VolumeOptions<'_>) -> Option<Volume> {
+    let volume = Volume {
+        name: name.to_owned(),
+        kind: options.file_system()?.to_owned(),
+        options: options.mount_options().to_owned(),
+        device: options.device().unwrap_or_default().to_owned(),
     };
-    spec.mounts().filter_map(volume).collect()
+    let is_fixed = ![&volume.name, &volume.options, &volume.device].iter().any(|text| text.contains("{{"));
+    (is_fixed && ["nfs", "nfs4"].contains(&volume.kind.as_str())).then_some(volume)
+}
+
+/// The type, options and device of a volume, and the name of its server, as words of a shell. The kernel looks no name up, so
+/// the options have no `addr=` if there is one.
+fn mount_words(volume: &Volume) -> String {
+    let name = address(&volume.options).filter(|address| !is_ip(address));
+    let options = volume.options.split(',').filter(|option| name.is_none() || !option.starts_with("addr="));
+    let options = options.collect::<Vec<_>>().join(",");
+    [&volume.kind, &options, &volume.device, name.unwrap_or_default()].map(shell_word).join(" ")
+}
+
+/// A script that runs the bash script `inner` in a volume, with these arguments. It prints `unmounted` and the reason instead
+/// if the node cannot mount the volume.
+pub fn script_in(volume: &Volume, inner: &str, arguments: &[&str]) -> String {
+    let script = shell_word(&format!("point={POINT}\n{}{inner}", include_str!("enter_volume.sh")));
+    let arguments = Vec::from_iter(arguments.iter().copied().map(shell_word)).join(" ");
+    format!("exec unshare -m bash -c {script} bash {} {arguments}\n", mount_words(volume))
 }
 
 /// A script that tries volumes at the same time, and prints a line for each: its number, the exit code of mount(8), the
@@ -69,13 +92,7 @@ pub fn script(volumes: &BTreeSet<Volume>) -> String {
          }}\n"
     );
     for (number, volume) in volumes.iter().enumerate() {
-        let name = address(&volume.options).filter(|address| !is_ip(address));
-        let options =
-            volume.options.split(',').filter(|option| name.is_none() || !option.starts_with("addr="));
-        let options = options.collect::<Vec<_>>().join(",");
-        let words = [&volume.name, &volume.kind, &options, &volume.device, name.unwrap_or_default()];
-        let words = words.map(shell_word).join(" ");
-        let _ = writeln!(script, "try {number} {words} &");
+        let _ = writeln!(script, "try {number} {} {} &", shell_word(&volume.name), mount_words(volume));
     }
     script + "wait\n"
 }
@@ -96,8 +113,7 @@ pub fn faults(volumes: &BTreeSet<Volume>, printed: &str) -> BTreeSet<(Volume, Vo
         match code {
             "0" => {}
             "124" | "137" => {
-                let reason = "the server did not answer within 15 seconds".to_owned();
-                faults.insert((volume.clone(), VolumeTrouble::Mount(reason)));
+                faults.insert((volume.clone(), VolumeTrouble::Mount(NO_ANSWER.to_owned())));
             }
             _ => {
                 let is_missing =
@@ -123,10 +139,14 @@ pub fn is_same(volume: &Volume, was: VolumeOptions<'_>) -> bool {
 }
 
 /// The reason in what mount(8) said, without the path of the trial and the advice to read the kernel's log.
-fn reason(said: &str) -> String {
+pub(crate) fn reason(said: &str) -> String {
     let said = said.split(" dmesg(1)").next().unwrap_or_default().trim().trim_end_matches('.');
     let said = said.strip_prefix("mount: ").unwrap_or(said);
     let said = said.strip_prefix(POINT).unwrap_or(said).trim_start_matches(": ");
+    // After "access denied", mount(8) tries it read-only, and reports only that.
+    if said.starts_with("cannot mount ") && said.ends_with(" read-only") {
+        return "permission denied".to_owned();
+    }
     said.rsplit_once("system call failed: ").map_or(said, |(_, reason)| reason).to_owned()
 }
 
@@ -161,6 +181,7 @@ mod tests {
         let missing = "mount: /run/skep-volume-trial: special device :/x does not exist.";
         assert_eq!(fault(&format!("0\t32\t\t{missing}")), [(true, VolumeTrouble::NoDirectory)]);
         for (said, reason) in [
+            ("mount: /run/skep-volume-trial: cannot mount :/x read-only.", "permission denied"),
             (
                 "mount: /run/skep-volume-trial: mount(2) system call failed: Connection refused.",
                 "Connection refused",

@@ -44,13 +44,14 @@ fn nfs_faults(kind: &str, o: &str, place: &Location) -> Vec<Diagnostic> {
         Some(name) if kind == "nfs4" && !is_ip(name) => problems.push(Diagnostic::refused(
             place,
             format!("`type: nfs4` cannot use the name `{name}` (\"invalid argument\")"),
-            "write `type: nfs` with `vers=4.2`, or an IP address",
+            "write `type: nfs` with `vers=4.1`, or an IP address",
         )),
         Some(_) => {}
     }
     if kind == "nfs" && version(o).is_none() {
         let message = "without `vers=`, this volume uses NFS version 3";
-        problems.push(Diagnostic::warning(place, message, "add `vers=4.2`"));
+        let help = "add `vers=4.1`, or `vers=3` if its server has no other; with `share: NAME`, skep asks the server";
+        problems.push(Diagnostic::warning(place, message, help));
     }
     if let Some(option) = options(o).find(|option| is_for_mount(option)) {
         let message = format!("`{option}` is for mount(8); the kernel refuses it");

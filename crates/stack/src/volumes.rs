@@ -101,7 +101,7 @@ fn named_path<'i>(named: &Yaml, inventory: &'i Inventory) -> Result<(&'i Share, 
 }
 
 /// The server's address, and the mount options of the share that the kernel understands.
-fn volume_options(share: &Share, inventory: &Inventory) -> String {
+pub(crate) fn volume_options(share: &Share, inventory: &Inventory) -> String {
     let server = server_address(inventory, share);
     let own = share.mount.iter().flat_map(|mount| &mount.options).map(String::as_str);
     let own: Vec<_> = own.filter(|option| !is_for_mount(option)).collect();

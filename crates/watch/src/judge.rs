@@ -1,5 +1,6 @@
 //! Finds the problems in what one look has read.
 
+mod bound_shares;
 mod data;
 mod nodes;
 mod projects;
@@ -65,6 +66,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
     problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
     problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
+    swarm.iter().for_each(|swarm| bound_shares::add(&mut problems, view, swarm));
     let unknown = SwarmSnapshot::default();
     let of_projects = project_services(view, swarm.unwrap_or(&unknown));
     problems.extend(projects::problems(view, swarm.unwrap_or(&unknown), &of_projects));

@@ -4,6 +4,7 @@ pub(crate) mod browser;
 pub(crate) mod live_page;
 pub(crate) mod messages;
 pub(crate) mod monitor;
+mod refusals;
 pub(crate) mod terminal;
 
 use std::time::{Duration, Instant};

@@ -37,6 +37,8 @@ pub(in crate::run) struct Agenda {
     pub(in crate::run) holds_back: bool,
     /// The shares whose new servers have got their files.
     pub(in crate::run) arrived_shares: BTreeSet<String>,
+    /// The shares whose exports or mounts this run has changed.
+    pub(in crate::run) changed_shares: BTreeSet<String>,
     /// The backups of data that have come to another node. No service waits for them.
     pub(in crate::run) first_backups: Vec<Step>,
     pub(in crate::run) outcomes: Outcomes,

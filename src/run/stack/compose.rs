@@ -48,6 +48,7 @@ fn executor<'e>(
         session,
         change,
         Waiting { limit, sink: &connections.run.sink, stop: &connections.run.stop },
+        connections.run.inventory,
     )
 }
 

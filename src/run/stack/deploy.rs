@@ -34,7 +34,9 @@ use crate::run::stack::compose::work::ProjectWork;
 use crate::run::stack::compose::{self, select};
 use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::turn::Turn;
-use crate::run::stack::{folders, hosts, labels, plugins, project, served, switch};
+use crate::run::stack::{
+    folders, hosts, labels, permissions, plugins, project, served, share_volumes, switch,
+};
 use crate::run::stages::restoring;
 use crate::run::volume::{before_update, standby};
 use crate::run::workflow::{DO_THIS, Workflow};
@@ -139,7 +141,9 @@ impl<'a> Prepared<'a> {
         };
         let if_changed =
             served::is_served(connections.run, &wanted.name).then(|| served::about_change(&wanted.name));
-        let (with_jobs, mut notes) = cronjob::adopted(wanted, connections.run.inventory, observed, options);
+        let (mut with_jobs, mut notes) =
+            cronjob::adopted(wanted, connections.run.inventory, observed, options);
+        Box::pin(share_volumes::fit(connections, &mut with_jobs, observed)).await;
         notes.extend(logins.warnings());
         notes.extend(served::about_untracked(connections.run, read));
         let facts =
@@ -355,6 +359,8 @@ async fn deploy_to_swarm(
         .await
         .map_err(image::pull::before_any_change)?;
     folders::make(flow.connections(), &shown.folders).await?;
+    Box::pin(share_volumes::copy_for_services(flow.connections(), (wanted, &planned.work), before, logins))
+        .await?;
     plugins::install(flow.connections(), manager, planned, logins).await?;
     let connections = flow.connections();
     if flow.run.common.caller != Caller::User {
@@ -369,6 +375,12 @@ async fn deploy_to_swarm(
     let deploy = Box::pin(executor.deploy(wanted, versions, contents, how.sends_logins.then_some(logins)));
     let went_well = switch::around(flow.connections(), manager, change, deploy).await?;
     labels::note_folders(flow.connections(), &shown.labels).await;
+    if !went_well && !flow.run.inventory.shares.is_empty() {
+        let changed = planned.work.iter().map(|work| work.name());
+        let awaited = Vec::from_iter(changed.chain(planned.unsettled.iter().map(|service| service.name())));
+        Box::pin(permissions::print_for_services(connections, &awaited, &manager.task_snapshot().await?))
+            .await;
+    }
     if went_well {
         // Another stack may be about to use an image that this one removes.
         if let Some(turn) = turn {

@@ -8,10 +8,11 @@ use skep_plan::cluster::Finding;
 use skep_plan::edit::Touched;
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::{self, Plan};
+use skep_stack::share_trial;
 
 use super::shares::Arrivals;
 use super::{Stage, floating, last_hooks, placed, serve_setup, taken_out};
-use crate::run::checks::joined;
+use crate::run::checks::{joined, shares};
 use crate::run::commands::backup;
 use crate::run::console::ask;
 use crate::run::driver::{Agenda, Outcome, Planned, outlook};
@@ -25,6 +26,7 @@ pub(super) async fn plan(connections: Connections<'_>, agenda: &Agenda) -> Vec<P
     plan.warn(taken_out::warnings(connections).await);
     plan.warn(due::findings(&connections.view()));
     floating::check(connections, &agenda.stacks, &mut plan).await;
+    Box::pin(shares::try_missing(connections, &mut plan)).await;
     let arrivals = Box::pin(Arrivals::read(connections, agenda, &mut plan)).await;
     let mut planned = vec![Planned::judged(connections, plan).await];
     planned.extend(arrivals.parts().into_iter().map(Planned::Foreseen));
@@ -97,6 +99,7 @@ async fn carry_out(
     arrivals: &Arrivals,
 ) -> Result<Plan, Outcome> {
     Box::pin(floating::check(flow.connections(), &agenda.stacks, &mut plan)).await;
+    Box::pin(shares::try_missing(flow.connections(), &mut plan)).await;
     let decision = gate::for_hosts(flow.connections(), plan).await;
     if !decision.plan().is_empty() && decision.plan().refusals.is_empty() {
         foresee(flow, agenda, decision.plan(), arrivals).await;
@@ -123,6 +126,7 @@ async fn carry_out(
         return Err(Outcome::Halted(halt));
     }
     flow.fleet.joined.extend(joined::newcomers(&plan));
+    agenda.changed_shares.extend(share_trial::changed_by(&plan, flow.run.inventory));
     Ok(Plan::clone(&plan))
 }
 

@@ -9,7 +9,7 @@ use skep_plan::plan;
 use skep_plan::plan::PhaseName::{Backup, Firewall, Floating, Labels, Swarm};
 
 use super::restoring;
-use crate::run::checks::cut_off;
+use crate::run::checks::{cut_off, shares};
 use crate::run::driver::{Agenda, Outcome};
 use crate::run::image::ensure::supply_newcomers;
 use crate::run::nodes::former;
@@ -28,7 +28,8 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outco
     if flow.run.choices.hosts_only {
         return Outcome::Open;
     }
-    let is_whole = settle::verify(flow, differences).await;
+    let of_shares = Box::pin(shares::use_changed(flow, &agenda.changed_shares)).await;
+    let is_whole = settle::verify(flow, |flow| differences(flow, &of_shares)).await;
     agenda.exclude_followers(&mut flow.run.choices);
     flow.run.remember(&flow.fleet, flow.run.inventory, flow.run.file.as_ref()).await;
     former::remember_replaced(flow.connections()).await;
@@ -60,7 +61,7 @@ pub(super) async fn supply_again(flow: &Workflow<'_>, agenda: &Agenda) -> Outcom
 }
 
 /// What is not as planned. Leaves out nodes that were not reached or failed, because skep has already reported them.
-fn differences(flow: &Workflow<'_>) -> Differences {
+fn differences(flow: &Workflow<'_>, of_shares: &[Finding]) -> Differences {
     let (Workflow { run, fleet, accounts, .. }, view) = (flow, flow.view());
     let left = plan::make(&view);
     // A plan contains hooks whenever it contains other steps. A node does not lack them.
@@ -89,6 +90,6 @@ fn differences(flow: &Workflow<'_>) -> Differences {
     };
     let health = health.into_iter().filter(|finding| !is_explained(finding));
     let passing = undone.chain(health).filter(|finding| !is_expected(finding));
-    let lasting = lasting.chain(plan::passwords_owed(&view));
+    let lasting = lasting.chain(plan::passwords_owed(&view)).chain(of_shares.iter().cloned());
     Differences { lasting: lasting.collect(), passing: passing.collect(), aside: open_hosts::findings(&view) }
 }

@@ -16,18 +16,23 @@ pub(super) fn advise(fault: Fault, source: &str, at: &Path) -> Fault {
         )
     } else if says(&["access denied by server", "Operation not permitted", "Permission denied"]) {
         format!(
-            "{server} does not let this host in: see `exportfs -s` there, and the share's `clients`; behind \
-             NAT the share also needs `insecure` in its `options`"
+            "{server} does not let this host in: allow it in the share's `clients`, or in the NFS permissions of a NAS; \
+             behind NAT the share also needs `insecure`, which a NAS calls non-privileged ports"
         )
     } else if says(&["No such file or directory"]) {
         format!(
-            "{server} exports no such path to NFSv4 clients: see `exportfs -s` there; if a share there has \
+            "{server} exports no such path to this host: check the path, and who may mount it; if a share there has \
              `fsid=0`, paths begin at that share"
         )
     } else if says(&["result: timeout", "Connection timed out", "Connection refused", "No route to host"]) {
         format!(
-            "{server} does not answer: check that it is on, that `systemctl status nfs-server` shows no \
-             fault there, and that no firewall blocks TCP port 2049 for this host"
+            "{server} does not answer: check that it is on, that it serves NFS, and that no firewall blocks \
+             TCP port 2049 for this host"
+        )
+    } else if says(&["Protocol not supported", "version or transport protocol is not supported"]) {
+        format!(
+            "{server} lacks this version of NFS, or does not let this host in with it: remove any `vers=` from the \
+             `options` of the share's `mount`, and check who may mount the share"
         )
     } else {
         return fault;

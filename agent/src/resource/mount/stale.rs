@@ -11,7 +11,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Whether each of the mounts [is stale](is_stale), in their order. None is not mounted, and so not stale. All mounts
 /// are checked at the same time, so many dead servers take no longer than one.
-pub(super) fn are_stale<'m>(host: &Host, mounts: impl Iterator<Item = Option<&'m PathBuf>>) -> Vec<bool> {
+pub(crate) fn are_stale<'m>(host: &Host, mounts: impl Iterator<Item = Option<&'m PathBuf>>) -> Vec<bool> {
     at_once(&Vec::from_iter(mounts), |at| at.is_some_and(|at| is_stale(host, at)))
 }
 

@@ -21,8 +21,9 @@ pub(crate) const ANSWERS: Check = Check {
         (it accepts the connection, but does not reply), and a server that lacks the version that the share \
         is mounted with. Programs that use a mount of a dead server wait until it is back, so each of these \
         is an error. It is only a note if nothing listens because `skep up` has not set up the server yet, \
-        and a warning for mounts that are not in the inventory. The check does not ask whether the server \
-        lets this client mount the path: the checks of exports show that.",
+        and a warning for mounts that are not in the inventory. If a node does not have a share yet, it also \
+        mounts it for a moment, where no other process sees it. That shows whether the server lets this node in, \
+        and a refusal is an error. For a share that only volumes use, it is a warning.",
     examine: |case| case.each(|subject| judge(case, subject)),
 };
 
@@ -116,6 +117,9 @@ fn of_share(
     let on = match answer {
         Answer::Unresolved(_) => format!("on {node}: `{help} {}`", server.address),
         Answer::Unreachable(_) => format!("{name}: {help}"),
+        _ if share.elsewhere.is_some() => {
+            format!("switch on NFS 4 or 3 in the settings of {name}, or restart it")
+        }
         _ => format!("on {name}: `{help}`"),
     };
     let release = format!("on {node}, to release waiting programs: `umount -f -l {}`", mount.at.display());
@@ -128,9 +132,16 @@ fn without_version(share: &Share, mount: &ShareMount, server: &Server, answer: &
     let (Share { name, server: node, .. }, versions) = (share, list(served));
     let message =
         format!("{server} serves only NFS {versions}, but the share `{name}` is mounted with {version}");
-    let remedy = format!(
-        "on {node}, in /etc/nfs.conf below [nfsd]: `vers{version}=y`; then `systemctl restart nfs-server`"
-    );
+    let remedy = match share.elsewhere {
+        Some(_) if sharing::negotiates(share) => return None,
+        Some(_) => {
+            "remove `vers=` from the `options` of its `mount`; skep then uses the highest version of the NAS"
+                .to_owned()
+        }
+        None => format!(
+            "on {node}, in /etc/nfs.conf below [nfsd]: `vers{version}=y`; then `systemctl restart nfs-server`"
+        ),
+    };
     let major = version.split('.').next()?.parse().ok()?;
     (!served.contains(&major)).then(|| Finding::error(message).remedy(remedy))
 }

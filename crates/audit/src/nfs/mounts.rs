@@ -49,7 +49,7 @@ fn mounted(
     let top = rows.iter().rev().map(|row| &row.info).find(|info| info.fstype != "autofs");
     let mut found = conflicts(subject, share, mount, &rows);
     let obstacle = top.is_none().then(|| obstacle(subject, &mount.at)).flatten();
-    found.extend(obstacle.or_else(|| difference(case, subject, mount, &source, top)));
+    found.extend(obstacle.or_else(|| difference(case, subject, share, mount, &source, top)));
     if let Some(top) = top.filter(|top| is_source(&top.source, &source)) {
         found.extend(dangers(subject, share, mount, top, &rows));
     }
@@ -63,6 +63,7 @@ fn mounted(
 fn difference(
     case: &CheckInput<'_>,
     subject: &InspectedHost<'_>,
+    share: &Share,
     mount: &ShareMount,
     source: &str,
     top: Option<&MountInfo>,
@@ -88,7 +89,9 @@ fn difference(
         (.., Some((_, Some(true)))) if !is_new => {
             format!("{at} is mounted, but will not be at the next boot")
         }
-        (Some(top), ..) if sharing::required(mount).iter().any(|option| !top.options.contains(option)) => {
+        (Some(top), ..)
+            if sharing::required(share, mount).iter().any(|option| !top.options.contains(option)) =>
+        {
             differs
         }
         _ => return None,
@@ -211,13 +214,17 @@ fn in_fstab(point: &Path) -> String {
 
 /// Notes mounts with NFS version 3 that are not in the inventory. Usually that version was not chosen on purpose.
 fn version_3(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let is_share = |row: &Row| subject.mounting().any(|(_, mount)| mount.at == row.at);
+    let is_of_nas = |row: &Row| {
+        let mut shares = subject.inventory.shares.iter().filter(|share| share.elsewhere.is_some());
+        shares.any(|share| Path::new(row.info.source.trim_start_matches(':')).starts_with(&share.path))
+    };
+    let is_share = |row: &Row| subject.mounting().any(|(_, mount)| mount.at == row.at) || is_of_nas(row);
     let older = subject.nfs().mounts.iter().filter(|row| {
         is_nfs(&row.info.fstype) && row.info.options.iter().any(|option| option == "vers=3") && !is_share(row)
     });
     let note = |row: &Row| {
         let message = format!("{} is mounted at {} with NFS version 3", row.info.source, row.at.display());
-        let remedy = "for a Docker volume: add `vers=4.2` to its `o=`, and create it again on each node";
+        let remedy = "for a Docker volume whose server has NFS 4: add `vers=4.1` to its `o=`, and create it again on each node";
         seen(Finding::note(message), &[row]).remedy(remedy)
     };
     older.map(note).collect()

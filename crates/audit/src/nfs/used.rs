@@ -7,7 +7,7 @@ use skep_inventory::model::{Share, ShareMount};
 
 use super::super::deep::users;
 use super::SKEP_UP;
-use crate::{Check, CheckInput, Family, Finding, InspectedHost};
+use crate::{Check, CheckInput, Deep, Family, Finding, InspectedHost};
 
 pub(crate) const USED: Check = Check {
     id: "nfs-used",
@@ -25,18 +25,27 @@ pub(crate) const USED: Check = Check {
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(deep) = case.deep else { return Vec::new() };
-    case.each(|subject| {
-        let mounts = subject.mounting().filter_map(|(share, mount)| {
-            let used = deep.get(&(subject.node.name.clone(), mount.at.clone()))?;
-            Some(match used {
-                Ok(used) => judge(subject, share, mount, used),
-                Err(why) => Finding::error(format!("{} could not be used: {why}", mount.at.display()))
-                    .seen(mount.at.display().to_string(), why)
-                    .remedy(format!("systemctl status nfs-server   # on {}", share.server)),
-            })
-        });
-        mounts.collect::<Vec<_>>()
-    })
+    case.each(|subject| of_node(subject, deep))
+}
+
+/// A finding for each share that a node has used.
+pub(crate) fn of_node(subject: &InspectedHost<'_>, deep: &Deep) -> Vec<Finding> {
+    let one = |(share, mount): (&Share, &ShareMount)| {
+        let at = mount.at.display();
+        Some(match deep.get(&(subject.node.name.clone(), mount.at.clone()))? {
+            Ok(used) => judge(subject, share, mount, used),
+            Err(why) => {
+                let remedy = match share.elsewhere {
+                    Some(_) => format!("check that {} is on, and serves NFS", share.server),
+                    None => format!("systemctl status nfs-server   # on {}", share.server),
+                };
+                Finding::error(format!("{at} could not be used: {why}"))
+                    .seen(at.to_string(), why)
+                    .remedy(remedy)
+            }
+        })
+    };
+    subject.mounting().filter_map(one).collect()
 }
 
 /// The first problem, or that the share works.
@@ -75,8 +84,14 @@ fn failed(
     let Step { name, trouble } = one.steps.iter().find(|step| step.trouble.is_some())?;
     let trouble = trouble.as_deref().unwrap_or_default();
     let squashed = one.user == 0 && is_on(export, "root_squash") && !is_on(export, "all_squash");
-    if name == "write" && squashed && trouble.contains("ermission denied") {
-        let message = format!("root cannot write in {at}: the server maps root to another user");
+    if share.elsewhere.is_some() {
+        // The NAS may map root to a user without rights, and still serve the user of a container.
+        let help =
+            format!("if services fail there, see the NFS permissions of {} on the NAS", share.path.display());
+        return Some(Finding::warning(format!("root cannot {name} in {at}: {trouble}")).remedy(help));
+    }
+    if ["read", "write"].contains(&name.as_str()) && squashed && trouble.contains("ermission denied") {
+        let message = format!("root cannot {name} in {at}: the server maps root to another user");
         return Some(Finding::note(message).remedy(format!(
             "in {}: `options: [rw, all_squash, anonuid=…, anongid=…]` lets all write as one user; then `{SKEP_UP}`",
             subject.at(share)

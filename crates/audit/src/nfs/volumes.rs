@@ -85,7 +85,7 @@ fn corrected_options(volume: &Volume) -> String {
     let kept =
         |option: &&str| volume.fstype == "nfs" || version_of(option).is_none_or(|version| !is_3(version));
     let version = version(&volume.options).filter(|version| volume.fstype == "nfs" || !is_3(version));
-    let version = version.is_none().then(|| "vers=4.2".to_owned());
+    let version = version.is_none().then(|| "vers=4.1".to_owned());
     let kept = options(&volume.options).filter(kept).map(str::to_owned);
     address.into_iter().chain(kept).chain(version).collect::<Vec<_>>().join(",")
 }

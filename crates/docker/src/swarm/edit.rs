@@ -47,6 +47,21 @@ impl Spec {
         *mounts = mounts.as_array().into_iter().flatten().cloned().chain([mount]).collect();
     }
 
+    /// Keeps the engine from copying the image's files into the volume at this path.
+    pub fn set_no_copy(&mut self, target: &str) {
+        self.volume_options_mut(target).for_each(|options| options["NoCopy"] = true.into());
+    }
+
+    /// Replaces the mount options of the volume at this path.
+    pub fn set_mount_options(&mut self, target: &str, options: &str) {
+        self.volume_options_mut(target).for_each(|own| own["DriverConfig"]["Options"]["o"] = options.into());
+    }
+
+    fn volume_options_mut(&mut self, target: &str) -> impl Iterator<Item = &mut Value> {
+        let mounts = self.container_mut()["Mounts"].as_array_mut().into_iter().flatten();
+        mounts.filter(move |mount| Mount(mount).target() == target).map(|mount| &mut mount["VolumeOptions"])
+    }
+
     /// Lets no node run two of its tasks.
     pub fn allow_one_task_per_node(&mut self) {
         self.placement_mut()["MaxReplicas"] = 1.into();

@@ -52,6 +52,16 @@ impl<'a> Mount<'a> {
         self.0["ReadOnly"] != true
     }
 
+    /// Whether the engine copies the image's files into the volume while that is empty.
+    pub fn gets_files_of_image(self) -> bool {
+        self.0["VolumeOptions"]["NoCopy"] != true
+    }
+
+    /// The folder of the volume that is mounted. None if it is the whole volume.
+    pub fn subpath(self) -> Option<&'a str> {
+        filled(&self.0["VolumeOptions"]["Subpath"])
+    }
+
     /// The plugin that has the files of a volume. None if the engine itself has them.
     pub fn plugin(self) -> Option<&'a str> {
         filled(&self.0["VolumeOptions"]["DriverConfig"]["Name"]).filter(|name| *name != "local")

@@ -158,7 +158,7 @@ impl Spec {
 
     /// Its mounts.
     pub fn mounts(&self) -> impl Iterator<Item = Mount<'_>> {
-        items(&self.template().container()["Mounts"]).map(Mount)
+        self.template().mounts()
     }
 
     /// The ports that it publishes.

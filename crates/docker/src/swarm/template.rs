@@ -24,6 +24,11 @@ impl<'a> Template<'a> {
         text(&self.container()["User"])
     }
 
+    /// The mounts of its containers.
+    pub fn mounts(self) -> impl Iterator<Item = super::Mount<'a>> {
+        items(&self.container()["Mounts"]).map(super::Mount)
+    }
+
     /// The labels of its containers.
     pub fn container_labels(self) -> Labels<'a> {
         Labels(&self.container()["Labels"])

@@ -12,6 +12,7 @@ use std::path::Path;
 use skep_base::words::list;
 use skep_docker::Spec;
 use skep_inventory::model::NodeName;
+use skep_plan::checks::partly_shared::PartlyShared;
 use skep_stack::plan::advice;
 
 use super::hardware::{CONNECT, add_a_disk};
@@ -106,5 +107,10 @@ fn how_to_get(input: &GateInput<'_>, path: &str, nodes: &[&NodeName]) -> String 
             return add_a_disk(node, at);
         }
     }
-    COPY.to_owned()
+    match PartlyShared::find(path.as_ref(), &input.facts.hardware, None) {
+        Some(share) => {
+            format!("{}, so mount that share there too: see `shares` in the inventory", share.statement())
+        }
+        None => COPY.to_owned(),
+    }
 }

@@ -1,9 +1,13 @@
 //! Safeguards: the nodes have what the new and changed services of a deployment need.
 
+use std::path::Path;
+
 use skep_agent::facts::hardware::DiskState;
 use skep_base::fetch::engine_help;
 use skep_base::words::list;
 use skep_inventory::model::NodeName;
+use skep_plan::checks::partly_shared::PartlyShared;
+use skep_plan::cluster::Finding;
 use skep_plan::cluster::hardware::of_disk;
 use skep_stack::hosts::{self, HostAnswer};
 use skep_stack::plan::advice;
@@ -28,8 +32,20 @@ pub(super) fn judge_hosts(Draft { deployment, swarm, change }: &Draft<'_>, verdi
         verdict.refusals.extend(hosts::without_esp(&network, &nodes, &answers));
     }
     let unmounted = facts.disks().filter(|(_, disk)| disk.state == DiskState::Missing);
-    let unmounted: Vec<_> =
+    let mut unmounted: Vec<_> =
         unmounted.filter_map(|(node, disk)| Some((&*disk.at, of_disk(node, disk)?))).collect();
+    for work in work {
+        for path in work.spec.mounts().filter_map(|mount| mount.bound_path()).map(Path::new) {
+            let Some(share) = PartlyShared::find(path, &facts.hardware, Some(deployment.inventory)) else {
+                continue;
+            };
+            let nodes = Vec::from_iter(share.without.iter().copied().cloned());
+            unmounted.push((
+                path,
+                Finding::new(&nodes, share.statement(), share.help(Some(deployment.inventory))),
+            ));
+        }
+    }
     let (errors, warnings) = hosts::findings(work, &swarm.members, &answers, &unmounted);
     verdict.refusals.extend(errors);
     verdict.warnings.extend(warnings);

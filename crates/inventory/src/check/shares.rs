@@ -191,12 +191,14 @@ impl Checker<'_> {
             .as_ref()
             .and_then(|from| external_shares::read(from))
             .is_some_and(|(server, _)| server.smb);
-        for option in mount.options.iter().filter(|option| !smb && asks_for_no_version_of_4(option)) {
+        let is_3_of_a_nas = |option: &str| share.from.is_some() && ["vers=3", "nfsvers=3"].contains(&option);
+        let is_refused = |option: &str| !smb && asks_for_no_version_of_4(option) && !is_3_of_a_nas(option);
+        for option in mount.options.iter().filter(|option| is_refused(option)) {
             let message = format!("skep cannot mount a share with `{}`", option.escape_debug());
             self.error(
                 option,
                 message,
-                "skep only uses NFSv4: `vers=4.2`, `vers=4.1`, `vers=4.0` or `vers=4`",
+                "skep only uses NFSv4 between nodes: `vers=4.2`, `vers=4.1`, `vers=4.0` or `vers=4`; a NAS may also have `vers=3`",
             );
         }
         let on = self.mounting_nodes(mount, server);

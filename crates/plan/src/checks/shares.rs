@@ -1,9 +1,11 @@
 //! Whether the shares of a home work now, and which services hang on those that do not.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use skep_agent::facts::inspection::nfs::kept::Kept;
 use skep_agent::facts::inspection::nfs::rpc::{Answer, Server};
+use skep_agent::resource::exports::served::same_client;
 use skep_agent::resource::mount::setting;
 use skep_base::words::list;
 use skep_inventory::model::{Inventory, NodeName, Share};
@@ -18,13 +20,15 @@ pub struct ShareState {
     pub source: String,
     /// The services and containers that hang on it.
     pub hanging: BTreeSet<String>,
-    /// Whether the node that serves it has stopped doing so.
+    /// The services and containers that have a mount of it which its server no longer knows.
+    stale: BTreeSet<String>,
+    /// Whether the node that should serve it does not, or not to all of its clients.
     is_stopped: bool,
     /// The nodes that get no answer from its server.
     unanswered: BTreeSet<NodeName>,
     /// The nodes that should have it mounted, and do not.
     unmounted: BTreeSet<NodeName>,
-    /// Whether skep has set it up.
+    /// Whether the inventory has it, or skep has set it up.
     is_own: bool,
 }
 
@@ -37,6 +41,7 @@ pub fn states(view: &ClusterView<'_>) -> Vec<ShareState> {
     for (node, host) in view.hosts {
         states.add_served(view.inventory, node, host);
         states.add_own_mounts(node, host);
+        states.add_missing_mounts(view.inventory, node, host);
         states.add_answers(node, host);
     }
     states.0.into_values().collect()
@@ -56,10 +61,30 @@ impl States {
         let entries =
             written.iter().map(|(_, entry)| entry).chain(exports.other.iter().map(|other| &other.entry));
         let paths = BTreeSet::from_iter(entries.map(|entry| &entry.path));
-        for share in sharing::served(inventory, node).filter(|share| paths.contains(&share.path)) {
+        for share in sharing::served(inventory, node) {
             let state = self.of(&source(inventory, share));
             state.is_own = true;
-            state.is_stopped = !unit.runs() || exports.served.is_empty();
+            let is_served = |client: &String| {
+                exports
+                    .served
+                    .iter()
+                    .any(|entry| entry.path == share.path && same_client(&entry.client, client))
+            };
+            let is_in_force = share.clients.iter().all(is_served);
+            state.is_stopped = !unit.runs() || !paths.contains(&share.path) || !is_in_force;
+        }
+    }
+
+    /// Adds the mounts that the inventory wants, and that `skep up` has not made.
+    fn add_missing_mounts(&mut self, inventory: &Inventory, node: &NodeName, host: &Host) {
+        let has_unit = |at: &Path| host.facts.own_mounts.units.iter().any(|own| own.at == at && own.mounted);
+        let is_mounted = |at: &Path| host.facts.surroundings.hardware.shares.iter().any(|own| own.at == at);
+        for (share, mount) in sharing::mounts(inventory, node) {
+            if !has_unit(&mount.at) && !is_mounted(&mount.at) {
+                let state = self.of(&source(inventory, share));
+                state.is_own = true;
+                state.unmounted.insert(node.clone());
+            }
         }
     }
 
@@ -93,11 +118,12 @@ impl States {
             } else {
                 source.clone()
             });
-            if !matches!(answer, Answer::Serves(_)) {
+            let users = nfs.kept.iter().filter(|user| user.from == mount.at);
+            if matches!(answer, Answer::Serves(_)) {
+                state.stale.extend(users.filter(|user| user.gone).map(|user| name_of(user, host)));
+            } else {
                 state.unanswered.insert(node.clone());
-                state.hanging.extend(
-                    nfs.kept.iter().filter(|user| user.from == mount.at).map(|user| name_of(user, host)),
-                );
+                state.hanging.extend(users.map(|user| name_of(user, host)));
             }
         }
     }
@@ -120,6 +146,10 @@ fn name_of(container: &Kept, host: &Host) -> String {
 impl ShareState {
     /// Whether all that use it get answers.
     pub fn works(&self) -> bool {
+        self.is_available() && self.stale.is_empty()
+    }
+
+    fn is_available(&self) -> bool {
         !self.is_stopped && self.unanswered.is_empty() && self.unmounted.is_empty()
     }
 
@@ -128,6 +158,14 @@ impl ShareState {
         if self.works() {
             return None;
         }
+        if self.is_available() {
+            let users = list(&Vec::from_iter(&self.stale));
+            let message =
+                format!("the server no longer knows {}, so {users} can use no file there", self.source);
+            let help = "if the share has changed, run `skep up` and deploy these stacks again; otherwise run \
+                `skep stack stop` and `skep stack start` for them";
+            return Some(Finding::error(message).remedy(help));
+        }
         let server = self.server(view);
         // The user's own mount may be that of a computer which is often off.
         let severity =
@@ -135,7 +173,7 @@ impl ShareState {
         let finding = Finding::rated(severity, self.message(view.inventory)).about(server.cloned());
         let then = "the services go on by themselves";
         Some(match server {
-            _ if self.is_stopped => finding.then_run(NextCommand::up(format!("serves it again; {then}"))),
+            _ if self.is_stopped => finding.then_run(NextCommand::up("serves it, or names the cause")),
             Some(node) if !view.hosts.contains_key(node) => finding.remedy(format!("bring {node} back; {then}; if it is lost, `skep node lost {node}` gives the share to another node")),
             _ if self.unanswered.is_empty() => finding.then_run(NextCommand::up("mounts it, or names the cause")),
             Some(node) => finding.remedy(format!(
@@ -185,12 +223,12 @@ mod tests {
             service: true,
             source: String::new(),
             from: "/mnt".into(),
-            gone: false,
+            gone: matches!(answer, Answer::Serves(_)),
         };
         let mut world = World::new("home").manager("n1");
         world.facts_mut("n1").shares = Some(Box::new(Nfs {
             mounts: rows("9 1 0:50 / /mnt rw - nfs4 :/data rw,proto=tcp,addr=10.9.9.9\n").collect(),
-            answers: [(Server::at("10.9.9.9", 2049), answer)].into(),
+            answers: [(Server::at("10.9.9.9", 2049), answer.clone())].into(),
             kept: users.iter().map(user).collect(),
             ..Nfs::default()
         }));
@@ -204,5 +242,38 @@ mod tests {
         let Finding { severity, message, .. } = finding(Answer::Silent, &["web_db"]).unwrap();
         assert_eq!(severity, Severity::Error);
         assert_eq!(message, "the share 10.9.9.9:/data does not answer n1, so web_db hangs");
+    }
+
+    #[test]
+    fn a_share_of_the_inventory_that_was_never_set_up_is_an_error() {
+        use crate::plan::desire;
+        use crate::plan::tests::{bare, see};
+        let text = "nodes: {n1: {address: 192.168.2.1, role: manager}, n2: {address: 192.168.2.2, role: worker}}\nshares:\n  \
+            own: {server: n1, path: /srv/x, clients: [192.168.2.0/24]}\n  nas: {from: 'nas:/m', mount: {at: /mnt/m, on: [n2]}}\n";
+        let path = Path::new("c.yml");
+        let mut world = World::new("home").manager("n1").worker("n2");
+        world.inventory.shares = skep_inventory::read(path, text, &skep_inventory::Surroundings::of(path))
+            .unwrap()
+            .inventory
+            .shares;
+        let keys = desire::keys(&world.inventory, &world.inventory.nodes[0], &world.choices);
+        see(world.host_mut("n1"), keys, bare);
+        let findings =
+            Vec::from_iter(states(&world.view()).iter().filter_map(|it| it.finding(&world.view())));
+        assert!(findings.iter().all(|finding| finding.severity == Severity::Error));
+        assert_eq!(
+            Vec::from_iter(findings.iter().map(|finding| &finding.message)),
+            [
+                "the share own (192.168.2.1:/srv/x) is not served",
+                "the share nas (nas:/m) is not mounted on n2"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_stale_mount_of_a_service_is_an_error() {
+        let Finding { severity, message, .. } = finding(Answer::Serves(vec![4]), &["web_db"]).unwrap();
+        assert_eq!(severity, Severity::Error);
+        assert_eq!(message, "the server no longer knows 10.9.9.9:/data, so web_db can use no file there");
     }
 }

@@ -8,13 +8,15 @@ use skep_agent::resource::{
     Key, Problem, Resource, daemon, directory, dropin, exports, file, iptables, module, mount, packages, unit,
 };
 use skep_inventory::model::{Inventory, Node, Share, ShareMount};
-use skep_inventory::sharing::{entries, mount_options, mounts, needs_nfs, required, served, source};
+use skep_inventory::sharing::{
+    entries, mount_options, mount_type, mounts, needs_nfs, required, served, source,
+};
 
 use super::bound::{self, PathState};
 use super::engine::{self, Part, UNIT};
 use super::projects::{self, Compose};
 use super::templates::{TemplateError, Texts};
-use super::{PhaseName, clones, first_login, forwarding, placed, reboot, wait_for_shares};
+use super::{PhaseName, clones, first_login, forwarding, placed, reboot, shares, wait_for_shares};
 use crate::cluster::{Choices, ClusterView, Host};
 use crate::rules::distribution;
 use crate::rules::kernel::missing_nfs;
@@ -51,6 +53,8 @@ pub(super) struct Traits {
     exports: Option<exports::Observed>,
     /// The mount points at which a server can also bind its own shares. None stands for all of them.
     bound: Option<Vec<PathBuf>>,
+    /// The shares that it has mounted with a fixed version of NFS, although the inventory names none.
+    fixed_versions: Vec<Share>,
     /// The modules of [`MODULES`] that are to be loaded.
     modules: Vec<&'static str>,
     /// The cgroup controllers that boot settings may enable.
@@ -87,6 +91,7 @@ impl Traits {
                     .map(|(_, mount)| mount.at.clone())
                     .collect(),
             ),
+            fixed_versions: shares::with_fixed_versions(inventory, host),
             modules: MODULES.iter().filter(|(_, option)| loadable(option)).map(|(name, _)| *name).collect(),
             controllers: reboot::possible(facts),
             iptables: iptables::Desired::of(&facts.kernel.options),
@@ -304,7 +309,11 @@ fn exports(shares: &[&Share], now: Option<&exports::Observed>, texts: &Texts<'_>
 }
 
 fn mounted_shares(inventory: &Inventory, node: &Node, traits: &Traits, texts: &Texts<'_>) -> Vec<Resource> {
-    let mounts: Vec<_> = mounts(inventory, &node.name).collect();
+    let fixed = |share: &Share| {
+        let fixed = traits.fixed_versions.iter().find(|fixed| fixed.name == share.name)?;
+        Some((fixed, fixed.mount.as_ref()?))
+    };
+    let mounts: Vec<_> = mounts(inventory, &node.name).map(|own| fixed(own.0).unwrap_or(own)).collect();
     let is_free = |at: &PathBuf| traits.bound.as_ref().is_none_or(|free| free.contains(at));
     let bound: Vec<_> =
         bound::candidates(inventory, &node.name).filter(|(_, mount)| is_free(&mount.at)).collect();
@@ -339,6 +348,7 @@ fn mounted(inventory: &Inventory, share: &Share, mount: &ShareMount, texts: &Tex
             "server": share.server.0,
             "source": systemd_value(&source),
             "at": systemd_value(&mount.at.to_string_lossy()),
+            "type": mount_type(share, mount),
             "options": systemd_value(&mount_options(inventory, share, mount)),
         }),
     );
@@ -347,7 +357,7 @@ fn mounted(inventory: &Inventory, share: &Share, mount: &ShareMount, texts: &Tex
         unit: mount::unit_name(&mount.at),
         text,
         source,
-        required: if share.is_smb() { Vec::new() } else { required(mount) },
+        required: required(share, mount),
     })
 }
 

@@ -45,6 +45,21 @@ pub(super) fn remove_old_mounts(inventory: &Inventory, node: &Node, host: &Host)
     changes.into_iter().map(|change| (phase, Step::change(&node.name, change))).collect()
 }
 
+/// The shares of a NAS whose units on a host ask for [`sharing::NFS_VERSION`], each with that option. A mount that works stays
+/// as it is, because mounting it again would stop its users.
+pub(super) fn with_fixed_versions(inventory: &Inventory, host: &Host) -> Vec<Share> {
+    let version = format!("vers={}", sharing::NFS_VERSION);
+    let as_mounted = |share: &Share| {
+        let mut share = share.clone();
+        let mount = share.mount.as_mut()?;
+        let own = host.facts.own_mounts.units.iter().find(|own| own.at == mount.at && own.mounted)?;
+        mount::setting(&own.text, "Options=")?.split(',').find(|option| *option == version)?;
+        mount.options.insert(0, version.clone());
+        Some(share)
+    };
+    inventory.shares.iter().filter(|share| sharing::negotiates(share)).filter_map(as_mounted).collect()
+}
+
 /// The paths at which a node has shares, including the shares that it serves.
 fn points<'a>(inventory: &'a Inventory, node: &'a Node) -> impl Iterator<Item = &'a PathBuf> {
     let mounts = sharing::mounts(inventory, &node.name).chain(bound::candidates(inventory, &node.name));

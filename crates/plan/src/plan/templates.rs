@@ -50,13 +50,13 @@ pub const TEMPLATES: &[Template] = &[
         name: "nfs.mount.j2",
         about: "a mounted share: its systemd mount unit",
         text: include_str!("../../../../templates/nfs.mount.j2"),
-        variables: &["node", "name", "server", "source", "at", "options"],
+        variables: &["node", "name", "server", "source", "at", "type", "options"],
     },
     Template {
         name: "cifs.mount.j2",
         about: "a mounted SMB share: its systemd mount unit",
         text: include_str!("../../../../templates/cifs.mount.j2"),
-        variables: &["node", "name", "server", "source", "at", "options"],
+        variables: &["node", "name", "server", "source", "at", "type", "options"],
     },
     Template {
         name: "docker-after-mounts.conf.j2",

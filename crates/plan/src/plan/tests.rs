@@ -17,7 +17,7 @@ use crate::plan::{PhaseName, Plan, desire, make};
 use crate::world::World;
 
 /// What is observed on a host that has nothing of what the inventory wants.
-pub(super) fn bare(key: &Key) -> Observed {
+pub(crate) fn bare(key: &Key) -> Observed {
     match key {
         Key::SwarmAddresses(()) => Observed::SwarmAddresses(()),
         Key::Packages(_) => Observed::Packages(packages::Observed::default()),
@@ -183,7 +183,7 @@ pub(super) fn settled(resource: &Resource) -> Observed {
     }
 }
 
-pub(super) fn see(host: &mut Host, keys: Vec<Key>, observe: impl Fn(&Key) -> Observed) {
+pub(crate) fn see(host: &mut Host, keys: Vec<Key>, observe: impl Fn(&Key) -> Observed) {
     host.observed = keys.into_iter().map(|key| (key.clone(), Ok(observe(&key)))).collect();
 }
 

@@ -3,7 +3,7 @@
 use skep_agent::resource::mount::unit_name;
 use skep_base::words::{shell_word, typed_word};
 use skep_inventory::model::{Inventory, Share, ShareMount};
-use skep_inventory::sharing::{mount_options, server_address, source};
+use skep_inventory::sharing::{mount_options, mount_type, server_address, source};
 
 /// The port of NFS servers, unless the mount options name another one.
 const PORT: &str = "2049";
@@ -38,14 +38,13 @@ pub(super) fn script(inventory: &Inventory, mounts: &[(&Share, &ShareMount)]) ->
 }
 
 fn attempt(inventory: &Inventory, share: &Share, mount: &ShareMount) -> String {
-    let (kind, usual, more) =
-        if share.is_smb() { ("cifs", SMB_PORT, "soft") } else { ("nfs4", PORT, "soft,retry=0") };
+    let (usual, more) = if share.is_smb() { (SMB_PORT, "soft") } else { (PORT, "soft,retry=0") };
     let words = [
         &unit_name(&mount.at),
         &*mount.at.to_string_lossy(),
         server_address(inventory, share).trim_matches(['[', ']']),
         mount.options.iter().find_map(|option| option.strip_prefix("port=")).unwrap_or(usual),
-        kind,
+        mount_type(share, mount),
         &source(inventory, share, mount),
         &format!("{},{more}", mount_options(inventory, share, mount)),
     ]

@@ -1,15 +1,18 @@
-//! `skep audit --deep`: agents write to the shares that are mounted on their hosts.
+//! Agents write to the shares that are mounted on their hosts: for `skep audit --deep`, and after a change of a share.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_agent::wire::exercise::Exercise;
 use skep_agent::wire::{Answer, Body};
+use skep_audit::Deep;
 use skep_audit::deep::users;
-use skep_audit::{CheckInput, Deep};
 use skep_exec::fleet::HostSession;
-use skep_inventory::model::NodeName;
+use skep_inventory::model::{NodeName, Share};
+use skep_inventory::sharing::mounts;
+use skep_plan::cluster::ClusterView;
 
 use super::ask::{ask, why};
 
@@ -17,20 +20,22 @@ use super::ask::{ask, why};
 /// two users.
 const EXERCISE_LIMIT: Duration = Duration::from_secs(80);
 
-/// Writes to all shares that are mounted now. `run` makes the names of this audit's files unique.
+/// Writes to the NFS shares that are mounted now and that `is_due` selects. `run` makes the names of the files unique.
 pub(crate) async fn drive(
-    case: &CheckInput<'_>,
+    view: &ClusterView<'_>,
     sessions: &BTreeMap<NodeName, HostSession>,
     run: &str,
+    is_due: &impl Fn(&NodeName, &Share) -> bool,
 ) -> Deep {
-    let chosen = case.subjects().filter(|subject| case.view.choices.includes(&subject.node.name));
-    let nodes = chosen.filter_map(|subject| Some((subject, sessions.get(&subject.node.name)?)));
-    let used = nodes.map(|(subject, session)| async move {
+    let nodes = view.hosts.iter().filter_map(|(name, host)| Some((name, host, sessions.get(name)?)));
+    let used = nodes.map(|(name, host, session)| async move {
         let mut results = Vec::new();
+        let is_mounted = |at: &Path| host.facts.surroundings.hardware.shares.iter().any(|own| own.at == at);
+        let due = mounts(view.inventory, name).filter(|(share, _)| !share.is_smb() && is_due(name, share));
         // One after another, because an agent handles one request at a time anyway.
-        for (share, mount) in subject.mounting().filter(|(_, mount)| subject.is_mounted(&mount.at)) {
+        for (share, mount) in due.filter(|(_, mount)| is_mounted(&mount.at)) {
             // All nodes write to a share at the same time, so each has its own file.
-            let (name, at) = (&subject.node.name, &mount.at);
+            let at = &mount.at;
             let exercise = Exercise {
                 at: at.clone(),
                 file: format!(".skep-audit-{run}-{name}"),

@@ -35,6 +35,8 @@ use skep_watch::details::{NodeDetails, Watcher};
 use skep_watch::{Look, LookInput, Meter, Problem, ProblemKind, Subject, Timeline};
 use tokio::time::timeout;
 
+use super::refusals;
+
 /// What the hosts have answered.
 pub(crate) struct HostAnswers<'a> {
     pub(crate) view: ClusterView<'a>,
@@ -129,6 +131,9 @@ impl Monitor {
             }),
         );
         let observed = running.and_then(Result::ok).map(Arc::new);
+        if let Some(sessions) = sessions {
+            Box::pin(refusals::explain(&mut look, &view, observed.as_deref(), sessions)).await;
+        }
         if !is_served
             && let Some(finding) = observed.as_ref().and_then(|swarm| jobs::unserved(swarm, view.inventory))
         {

@@ -16,13 +16,15 @@ use skep_stack::login::Logins;
 use skep_stack::plan::{Images, Options, ServiceAction, StackPlan};
 use skep_stack::project::local::{self, LocalFiles, Source};
 use skep_stack::project::secrets::Object;
-use skep_stack::project::{Remembers, earlier};
+use skep_stack::project::{Remembers, earlier, share_volumes};
 
 use super::target::{Judged, Target, Wanted, question};
+use super::work::ProjectWork;
 use crate::run::failure::Failure;
 use crate::run::image;
 use crate::run::image::resolve::Question;
 use crate::run::nodes::connections::Connections;
+use crate::run::nodes::share_trials;
 use crate::run::options::Caller;
 use crate::run::stack::{project, served};
 
@@ -91,6 +93,7 @@ impl<'a> Planner<'a> {
             earlier::carry_on(&mut document, last);
         }
         let on_node = &found.on_node;
+        Box::pin(self.set_versions(&mut document, on_node.earlier())).await;
         self.add_contents(&mut document, on_node.earlier(), local.source).await?;
 
         let logins = &Logins::of_user(|name| self.read.0.variables.get(name).cloned());
@@ -99,13 +102,30 @@ impl<'a> Planner<'a> {
             &self.look_up(images_to_look_up(&document, on_node, newer), on_node, resolve, logins).await;
         let about_images = choose_images(&mut document, on_node, answers, newer);
 
+        let copies = share_volumes::end_engines_copy(
+            &mut document,
+            on_node.earlier(),
+            &on_node.containers,
+            self.inventory,
+        );
+
         let orphans = if options.prune { Orphans::Go } else { Orphans::Stay };
         let wanted = Wanted { document, local, orphans, newer, answers, logins };
         let (mut shown, work) = Box::pin(self.target.judge(wanted, found)).await?;
+        let work = work.map(|work| ProjectWork { copies, ..work });
         shown.warnings.extend(about_images);
         self.add_warnings(&mut shown);
         shown.join_findings();
         Ok((shown, work))
+    }
+
+    async fn set_versions(&self, document: &mut Document, earlier: Option<&Document>) {
+        let Target { connections, node, .. } = self.target;
+        let mut versions = Default::default();
+        for share in share_volumes::without_version(document, earlier, self.inventory) {
+            share_trials::add_version(connections, share, std::slice::from_ref(node), &mut versions).await;
+        }
+        share_volumes::set_versions(document, earlier, self.inventory, &versions);
     }
 
     fn draft(&self) -> Draft {

@@ -162,7 +162,12 @@ impl Target<'_> {
         let change = if shown.problems.is_empty() { decision.allowed() } else { None };
         Ok((
             shown,
-            change.map(|change| ProjectWork { change, transfers, has_backups: inventory.backup.is_some() }),
+            change.map(|change| ProjectWork {
+                change,
+                transfers,
+                copies: Vec::new(),
+                has_backups: inventory.backup.is_some(),
+            }),
         ))
     }
 

@@ -1,4 +1,5 @@
-//! What a status needs to know of NFS: whether the servers answer, and which containers wait for one that does not.
+//! What a status needs to know of NFS: whether the servers answer, which containers wait for one that does not, and which have a
+//! mount that its server no longer knows.
 
 use std::path::Path;
 
@@ -10,8 +11,9 @@ use super::{Nfs, docker, is_nfs};
 use crate::facts::read::mount_table;
 use crate::host::Host;
 use crate::host::mounts::Row;
+use crate::resource::mount::stale::are_stale;
 
-/// Fills `mounts`, `answers` and `kept`. None if the host has no NFS mount.
+/// Fills `mounts`, `answers` and `kept`, in which the users of a stale mount are `gone`. None if the host has no NFS mount.
 pub(in crate::facts) fn read(host: &Host) -> Option<Nfs> {
     let table = mount_table(host, "self");
     let mounts = Vec::from_iter(table.iter().filter(|row| is_nfs(&row.info.fstype)).cloned());
@@ -22,14 +24,20 @@ pub(in crate::facts) fn read(host: &Host) -> Option<Nfs> {
     let hangs = |row: &&Row| {
         Server::of(&row.info).is_some_and(|server| !matches!(answers[&server], Answer::Serves(_)))
     };
-    let hanging = Vec::from_iter(mounts.iter().filter(hangs));
-    let kept = if hanging.is_empty() { Vec::new() } else { users(host, &table, &hanging) };
+    let mut kept = users(host, &table, &Vec::from_iter(mounts.iter().filter(hangs)));
+    let are_stale = are_stale(host, mounts.iter().map(|row| (!hangs(&row)).then_some(&row.at)));
+    let stale =
+        Vec::from_iter(mounts.iter().zip(are_stale).filter_map(|(row, is_stale)| is_stale.then_some(row)));
+    kept.extend(users(host, &table, &stale).into_iter().map(|user| Kept { gone: true, ..user }));
     Some(Nfs { mounts, answers, kept, ..Nfs::default() })
 }
 
 /// The running containers that have one of these mounts, as a volume, as a bind, or below a bind.
 fn users(host: &Host, table: &[Row], mounts: &[&Row]) -> Vec<Kept> {
     let mut found = Vec::new();
+    if mounts.is_empty() {
+        return found;
+    }
     for (id, folder) in docker::folders(host, table, &docker::roots(host, table), "containers") {
         let file = docker::json(host, &folder.join("config.v2.json"));
         let container = ContainerFile(&file);

@@ -73,11 +73,11 @@ fn options_of_volumes() {
 #[test]
 fn the_remedy_makes_a_volume_anew_with_what_it_lacks() {
     for (fstype, options, device, made) in [
-        ("nfs", "addr=nas,rw", ":/srv/web", "'o=addr=nas,rw,vers=4.2' --opt 'device=:/srv/web'"),
+        ("nfs", "addr=nas,rw", ":/srv/web", "'o=addr=nas,rw,vers=4.1' --opt 'device=:/srv/web'"),
         ("nfs4", "rw,vers=4.1", "nas:/srv", "'o=addr=nas,rw,vers=4.1' --opt 'device=nas:/srv'"),
-        ("nfs", "", ":/a'b", r"'o=addr=SERVER,vers=4.2' --opt 'device=:/a'\''b'"),
-        ("nfs4", "addr=nas", ":/x", "'o=addr=nas,vers=4.2' --opt 'device=:/x'"),
-        ("nfs4", "addr=10.0.0.1,vers=3,rw", ":/x", "'o=addr=10.0.0.1,rw,vers=4.2' --opt 'device=:/x'"),
+        ("nfs", "", ":/a'b", r"'o=addr=SERVER,vers=4.1' --opt 'device=:/a'\''b'"),
+        ("nfs4", "addr=nas", ":/x", "'o=addr=nas,vers=4.1' --opt 'device=:/x'"),
+        ("nfs4", "addr=10.0.0.1,vers=3,rw", ":/x", "'o=addr=10.0.0.1,rw,vers=4.1' --opt 'device=:/x'"),
         ("nfs", "vers=3", "nas:/x", "'o=addr=nas,vers=3' --opt 'device=nas:/x'"),
     ] {
         let made = format!("docker volume rm web && docker volume create --opt type=nfs --opt {made} web");

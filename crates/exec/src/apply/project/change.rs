@@ -11,6 +11,7 @@ use skep_base::words::shell_word;
 use skep_event::Event;
 use skep_gate::Allowed;
 use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE, Work};
+use skep_inventory::model::Inventory;
 use skep_stack::compose::Document;
 use skep_stack::on_purpose;
 use skep_stack::project::{Remembers, earlier, parts};
@@ -27,12 +28,18 @@ pub struct ProjectExecutor<'a> {
     pub(super) compose: Compose<'a>,
     change: &'a Allowed<ProjectChange>,
     pub(super) waiting: Waiting<'a>,
+    pub(super) inventory: &'a Inventory,
 }
 
 impl<'a> ProjectExecutor<'a> {
     /// The executor for the node of this session.
-    pub fn new(session: &'a HostSession, change: &'a Allowed<ProjectChange>, waiting: Waiting<'a>) -> Self {
-        Self { compose: Compose::new(session, &change.shown.stack), change, waiting }
+    pub fn new(
+        session: &'a HostSession,
+        change: &'a Allowed<ProjectChange>,
+        waiting: Waiting<'a>,
+        inventory: &'a Inventory,
+    ) -> Self {
+        Self { compose: Compose::new(session, &change.shown.stack), change, waiting, inventory }
     }
 
     /// Sends the files of a deployment, and lets Compose check them. No container stops for that.

@@ -8,12 +8,15 @@ use skep_docker::{Activity, Container, ContainerFile, ContainerState};
 use skep_event::Event;
 use skep_stack::compose::{Document, Note, ProjectHealth, ProjectService};
 use skep_stack::health::Condition;
+use skep_stack::permissions::Explanation;
 use skep_stack::project::parts;
 use skep_stack::project::patience::{Pace, Patience, Start};
 use skep_wait::Wait;
 
+use super::Compose;
 use super::{ProjectExecutor, masked};
 use crate::apply::millis;
+use crate::apply::permissions;
 
 /// A start of services, by their keys.
 pub(super) struct Launch<'a> {
@@ -73,7 +76,11 @@ impl ProjectExecutor<'_> {
             let service = health.service.clone();
             if !health.is_well() {
                 let log = self.last_lines(document, &key).await;
-                sink(Event::ServiceFailed { service, cause: health.summary(), log });
+                let mut cause = health.summary();
+                if let Some(refusal) = self.refusal_of_share(&key).await {
+                    cause += &format!("; {}; {}", refusal.cause, refusal.help);
+                }
+                sink(Event::ServiceFailed { service, cause, log });
                 outcome.failed.push(key);
             } else if outcome.fault.is_some() {
                 sink(Event::ServiceFailed {
@@ -90,6 +97,15 @@ impl ProjectExecutor<'_> {
             }
         }
         Ok(outcome)
+    }
+
+    /// What a share has refused to a service. It is read now, because the last version may replace its containers.
+    async fn refusal_of_share(&self, key: &str) -> Option<Explanation> {
+        let Compose { session, name, .. } = self.compose;
+        self.inventory.shares.first()?;
+        let containers = self.compose.containers().await.ok()?;
+        let own = containers.iter().find(|one| one.place_in_compose() == Some((name, key)))?;
+        permissions::explain(session, own.id(), self.inventory).await
     }
 
     /// Compose gives up if a service that others depend on is unhealthy for a moment. So it gets more tries.

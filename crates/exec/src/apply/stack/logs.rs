@@ -124,19 +124,23 @@ impl Manager {
 
     /// So many last lines, as the task has printed them.
     pub(super) async fn task_lines(&self, task: &str, tail: usize) -> Vec<Line> {
-        let path = format!("/tasks/{task}/logs?stdout=1&stderr=1&timestamps=1&tail={tail}");
-        let api = self.api.apart();
-        let read = async {
-            let body = api.stream("read the log", &path).await.ok()?;
-            let mut logs = Logs { body, buffer: Vec::new() };
-            let mut lines = Vec::new();
-            while let Some(line) = logs.next().await {
-                lines.push(line);
-            }
-            Some(lines)
-        };
-        timeout(LAST_LINES_LIMIT, read).await.ok().flatten().unwrap_or_default()
+        end_of_log(&self.api.apart(), &format!("/tasks/{task}"), tail).await
     }
+}
+
+/// The last lines of the task or container at this path of the API. Empty if they do not arrive in time.
+pub(in crate::apply) async fn end_of_log(api: &Api, owner: &str, tail: usize) -> Vec<Line> {
+    let path = format!("{owner}/logs?stdout=1&stderr=1&timestamps=1&tail={tail}");
+    let read = async {
+        let body = api.stream("read the log", &path).await.ok()?;
+        let mut logs = Logs { body, buffer: Vec::new() };
+        let mut lines = Vec::new();
+        while let Some(line) = logs.next().await {
+            lines.push(line);
+        }
+        Some(lines)
+    };
+    timeout(LAST_LINES_LIMIT, read).await.ok().flatten().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -1,0 +1,54 @@
+//! The paths of a host whose files are on a file server, whoever has mounted them.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use crate::host::mounts::Row;
+use crate::resource::mount::declared::Declared;
+
+/// A share that is mounted, or that its first use mounts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkMount {
+    /// The mount point.
+    pub at: PathBuf,
+    /// What is mounted: `nas.lan:/volume1/media` or `//nas.lan/films`.
+    pub source: String,
+}
+
+/// Leaves out Docker's volumes, whose sources name no server.
+pub(super) fn find(table: &[Row], declared: &[Declared]) -> Vec<NetworkMount> {
+    let is_share = |fstype: &str| ["nfs", "nfs4", "cifs", "smb3"].contains(&fstype);
+    let source_of = |row: &Row| {
+        if row.info.fstype == "autofs" {
+            let line = declared.iter().find(|line| line.at == row.at && is_share(&line.fstype));
+            return line.map(|line| line.source.clone());
+        }
+        (is_share(&row.info.fstype) && !row.info.source.starts_with(':')).then(|| row.info.source.clone())
+    };
+    let mounts =
+        table.iter().filter_map(|row| Some(NetworkMount { source: source_of(row)?, at: row.at.clone() }));
+    let mut mounts = Vec::from_iter(mounts);
+    mounts.dedup();
+    mounts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::host::mounts::rows;
+    use crate::host::tests::host;
+    use crate::resource::mount::declared;
+
+    #[test]
+    fn shares_and_their_automounts_count_but_volumes_do_not() {
+        let table = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n\
+                     40 22 0:50 / /mnt/a rw - nfs4 nas:/a rw\n\
+                     41 22 0:51 / /mnt/b rw - autofs systemd-1 rw\n\
+                     42 22 0:52 / /proc/sys/fs/binfmt_misc rw - autofs systemd-1 rw\n\
+                     43 22 0:53 / /var/lib/docker/volumes/v/_data rw - nfs4 :/v rw\n";
+        let (_root, host) = host(&[("etc/fstab", "//nas/b /mnt/b cifs noauto,x-systemd.automount 0 0\n")]);
+        let found = find(&Vec::from_iter(rows(table)), &declared::read(&host));
+        assert_eq!(Vec::from_iter(found.iter().map(|mount| &mount.source)), ["nas:/a", "//nas/b"]);
+    }
+}

@@ -1,0 +1,118 @@
+//! Paths that are on a share on some nodes, and on the own disk of others. A local folder there would split the files.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use skep_agent::facts::hardware::Hardware;
+use skep_agent::facts::network_mounts::NetworkMount;
+use skep_base::words::list;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::sharing::reached_at;
+
+/// A share that only some nodes have.
+#[derive(Debug)]
+pub struct PartlyShared<'a> {
+    mount: &'a NetworkMount,
+    with: Vec<&'a NodeName>,
+    /// The nodes that lack it. Its server is not among them.
+    pub without: Vec<&'a NodeName>,
+}
+
+impl<'a> PartlyShared<'a> {
+    /// The share that has `path` on some of these nodes. None if all have it, or none.
+    pub fn find(
+        path: &Path,
+        nodes: impl IntoIterator<Item = (&'a NodeName, &'a Hardware)>,
+        inventory: Option<&Inventory>,
+    ) -> Option<Self> {
+        let (mut with, mut without, mut found) = (Vec::new(), Vec::new(), None);
+        for (node, hardware) in nodes {
+            match hardware.shares.iter().rfind(|mount| path.starts_with(&mount.at)) {
+                Some(mount) => {
+                    found = Some(mount);
+                    with.push(node);
+                }
+                None => without.push(node),
+            }
+        }
+        let mount = found?;
+        without.retain(|node| !inventory.is_some_and(|inventory| serves(inventory, node, mount)));
+        (!without.is_empty()).then_some(Self { mount, with, without })
+    }
+
+    /// `n1 and n2 have nas:/media at /mnt/media`.
+    pub fn statement(&self) -> String {
+        let has = if self.with.len() == 1 { "has" } else { "have" };
+        format!("{} {has} {} at {}", list(&self.with), self.mount.source, self.mount.at.display())
+    }
+
+    /// How the other nodes get the share.
+    pub fn help(&self, inventory: Option<&Inventory>) -> String {
+        let NetworkMount { at, source } = self.mount;
+        let nodes = BTreeSet::from_iter(self.without.iter().map(|node| node.0.as_str()));
+        let nodes = Vec::from_iter(nodes).join(", ");
+        let mut shares = inventory.into_iter().flat_map(|inventory| &inventory.shares);
+        match shares.find_map(|share| Some((&share.name, share.mount.as_ref().filter(|own| own.at == *at)?)))
+        {
+            Some((_, mount)) if self.without.iter().all(|node| mount.on.contains(node)) => {
+                format!("run `skep up`, which mounts it on {nodes} too")
+            }
+            Some((name, _)) => {
+                format!("add {nodes} to `on` in the `mount` of the share `{name}`, and run `skep up`")
+            }
+            None => {
+                let name = at.file_name().unwrap_or_default().display();
+                let login = if source.starts_with("//") { "credentials: FILE, " } else { "" };
+                let mount = format!("mount: {{at: {}, on: [{nodes}]}}", at.display());
+                format!(
+                    "add `{name}: {{from: \"{source}\", {login}{mount}}}` to `shares` in the inventory, and run `skep up`"
+                )
+            }
+        }
+    }
+}
+
+/// Whether a node is the server of a mount, under any of its names.
+fn serves(inventory: &Inventory, name: &NodeName, mount: &NetworkMount) -> bool {
+    let server = match mount.source.strip_prefix("//") {
+        Some(of_smb) => of_smb.split_once('/'),
+        None => mount.source.split_once(":/"),
+    };
+    let Some(((server, _), node)) = server.zip(inventory.node(name)) else { return false };
+    server == reached_at(node) || server == node.address || server.split('.').next() == Some(&name.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::World;
+
+    fn help(source: &str, path: &str) -> Option<String> {
+        let inventory = World::new("home").manager("n1").worker("n2").inventory;
+        let mount = NetworkMount { at: "/mnt/media".into(), source: source.to_owned() };
+        let nodes = [
+            ("n1".into(), Hardware::default()),
+            ("n2".into(), Hardware { shares: vec![mount], ..Hardware::default() }),
+        ];
+        let found =
+            PartlyShared::find(path.as_ref(), nodes.iter().map(|(name, it)| (name, it)), Some(&inventory))?;
+        Some(format!("{}: {}", found.statement(), found.help(Some(&inventory))))
+    }
+
+    #[test]
+    fn a_node_without_the_share_is_told_to_mount_it() {
+        assert_eq!(
+            help("nas:/m", "/mnt/media/films").unwrap(),
+            "n2 has nas:/m at /mnt/media: add `media: {from: \"nas:/m\", mount: {at: /mnt/media, on: [n1]}}` to `shares` in \
+             the inventory, and run `skep up`"
+        );
+        assert_eq!(help("nas:/m", "/mnt/medial"), None);
+    }
+
+    #[test]
+    fn the_server_has_the_files_on_its_own_disk() {
+        for source in ["192.168.2.1:/m", "n1.lan:/m", "//n1/m"] {
+            assert_eq!(help(source, "/mnt/media"), None, "{source}");
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Lets nodes try to mount shares.
+
+use std::collections::BTreeSet;
+
+use skep_agent::host::Fault;
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::{Inventory, NodeName, Share};
+use skep_plan::cluster::{Finding, Host, Severity};
+use skep_plan::plan::Plan;
+use skep_stack::share_trial::{Obstacle, Trial, missing_on};
+use skep_stack::share_volumes::Versions;
+use skep_stack::trial;
+
+use super::connections::Connections;
+
+/// The most that one round of trials may print, in bytes.
+const MOST_PRINTED: u64 = 1 << 20;
+
+/// Tries shares on a node, all at once. A NAS gets one round for each version until it takes one.
+pub(crate) async fn on_node<'i>(
+    session: &HostSession,
+    shares: &[&'i Share],
+    inventory: &Inventory,
+) -> Result<Vec<Trial<'i>>, Fault> {
+    let mut trials = Vec::from_iter(shares.iter().map(|share| Trial::of(share, inventory)));
+    loop {
+        let attempts = BTreeSet::from_iter(trials.iter().filter_map(Trial::next_attempt).cloned());
+        if attempts.is_empty() {
+            return Ok(trials);
+        }
+        let printed = session.output_of(&trial::script(&attempts), MOST_PRINTED).await?;
+        let faults = trial::faults(&attempts, &String::from_utf8_lossy(&printed));
+        trials.iter_mut().for_each(|trial| trial.record(&faults));
+    }
+}
+
+/// What keeps the chosen nodes from the shares that they lack and that `is_due` selects. It is only a warning for a share without
+/// `mount`, because no task on that node may need it.
+pub(crate) async fn of_missing_shares(
+    connections: Connections<'_>,
+    plan: &Plan,
+    is_due: impl Fn(&NodeName, &Host, &Share) -> bool,
+) -> Vec<Finding> {
+    let view = connections.view();
+    let due_on = |node: &NodeName| {
+        let Some(host) = view.hosts.get(node).filter(|_| view.choices.includes(node)) else {
+            return Vec::new();
+        };
+        Vec::from_iter(
+            missing_on(&view, plan, node, host).into_iter().filter(|share| is_due(node, host, share)),
+        )
+    };
+    let try_all =
+        async |session: &HostSession| on_node(session, &due_on(session.node()), view.inventory).await;
+    let mut findings = Vec::new();
+    for (node, trials) in connections.on_nodes(|node| !due_on(node).is_empty(), try_all).await {
+        for trial in connections.note(&node, "the shares", trials).unwrap_or_default() {
+            let severity = if trial.share.mount.is_some() { Severity::Error } else { Severity::Warning };
+            findings.extend(trial.finding(&node, view.inventory).map(|finding| finding.counted_as(severity)));
+        }
+    }
+    findings
+}
+
+/// The highest version of NFS that the server of a share gives to the first of these nodes that it lets in.
+pub(crate) async fn add_version(
+    connections: Connections<'_>,
+    share: &Share,
+    nodes: &[NodeName],
+    versions: &mut Versions,
+) {
+    let inventory = connections.run.inventory;
+    for node in nodes.iter().filter(|node| connections.has_login(node)) {
+        if versions.contains_key(&share.name) {
+            return;
+        }
+        let try_it = async |session: &HostSession| on_node(session, &[share], inventory).await;
+        let answers = connections.on_nodes(|name| name == node, try_it).await;
+        // The trial of the volume itself reports a node that fails here.
+        let Some(trial) = answers.into_iter().filter_map(|(_, trials)| trials.ok()).flatten().next() else {
+            continue;
+        };
+        match trial.result {
+            Ok(version) => _ = versions.insert(share.name.clone(), version),
+            Err(Obstacle::Other(_)) => return,
+            Err(_) => {}
+        }
+    }
+}
