@@ -91,14 +91,16 @@ impl<'a> Laptop<'a> {
         known.and_then(|mut file| file.write_all(line.as_bytes())).expect("the new key is recorded");
     }
 
-    fn registry(&self) -> String {
+    pub(crate) fn registry(&self) -> String {
         format!("{}:5000", self.bench.address(NODE))
     }
 
-    /// Publishes a version of the page's image, with the busybox of a node that has this architecture.
+    /// Publishes a version of the page's image, with the busybox of a node that has this architecture. Like a real
+    /// image, it has the folders that are meant for volumes, with their own owners.
     pub(crate) fn publish(&self, from: &str, architecture: &str, version: &str) {
         let script = "set -e; cd $(mktemp -d); mkdir -m 1777 tmp; mkdir bin; cp /bin/busybox bin
-                      for name in sh httpd hostname; do ln -s busybox bin/$name; done; tar -c bin tmp";
+                      for name in sh httpd hostname; do ln -s busybox bin/$name; done
+                      install -d -o 999 -g 999 data; mkdir www; echo It works >www/index.html; tar -c bin tmp data www";
         let layer = self.bench.lab().enter(from, &["sh", "-c", script]).expect("the node is entered");
         assert!(layer.status.success(), "{}", String::from_utf8_lossy(&layer.stderr));
         fs::write(self.bench.file("busybox.tar"), layer.stdout).expect("it is written");

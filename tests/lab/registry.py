@@ -88,6 +88,9 @@ def publish(name, tag, architecture, version):
     entry.size = len(version)
     with tarfile.open(fileobj=top, mode="w") as archive:
         archive.addfile(entry, io.BytesIO(version.encode()))
+        folder = tarfile.TarInfo("data")
+        folder.type, folder.mode, folder.uid, folder.gid = tarfile.DIRTYPE, 0o755, 999, 999
+        archive.addfile(folder)
         if version == "large":
             entry = tarfile.TarInfo("ballast")
             entry.size = 70 << 20

@@ -314,12 +314,13 @@ impl Bench {
         }
     }
 
-    /// Gives nodes an image that sleeps: there is no registry to ask.
+    /// Gives nodes an image that sleeps: there is no registry to ask. Like a real one, it has a `/data` of its own user.
     pub(crate) fn give_sleeper(&self, nodes: &[&str]) {
         for node in nodes {
             self.on(
                 node,
-                "cd / && tar -ch bin/sleep $(ldd bin/sleep | grep -o '/lib[^ ]*') 2>/dev/null |
+                "cd / && install -d -o 999 -g 999 /run/image/data &&
+                 tar -ch bin/sleep $(ldd bin/sleep | grep -o '/lib[^ ]*') -C /run/image data 2>/dev/null |
                  docker import --change 'CMD [\"/bin/sleep\", \"infinity\"]' - sleeper",
             );
         }

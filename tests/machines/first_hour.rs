@@ -47,6 +47,7 @@ fn first_hour() {
     a_missing_controller_is_named_before_any_change(&bench, &laptop);
     laptop.follow("Add a share");
     the_share_is_mounted_by_the_kernel(&bench);
+    an_image_with_the_folder_starts_on_the_share(&bench, &laptop);
     the_backup_has_the_share(&bench, &laptop);
     serve_deploys_a_new_image(&bench, &laptop);
     assert!(laptop.run("skep plan --exit-code").contains("Nothing to do"));
@@ -75,6 +76,24 @@ fn the_share_is_mounted_by_the_kernel(bench: &Bench) {
         bench.address(BOARD)
     );
     assert_eq!(bench.on(BOARD, &script), "1000:1000\n");
+}
+
+/// The image has a page of root in `/www`, and an empty `/data` of user 999.
+fn an_image_with_the_folder_starts_on_the_share(bench: &Bench, laptop: &Laptop<'_>) {
+    let stack = format!(
+        "networks: {{host: {{external: true}}}}\nvolumes: {{www: {{share: shared/www}}, data: {{share: shared/data}}}}\n\
+         services: {{web: {{image: '{}/busybox:stable', networks: [host], volumes: ['www:/www', 'data:/data'],\n\
+         \x20 stop_signal: SIGKILL, command: [sh, -c, 'hostname >/data/name; exec busybox sleep infinity']}}}}\n",
+        laptop.registry()
+    );
+    bench.on(laptop::NODE, &format!("cat >~pi/site.yml <<'END'\n{stack}END"));
+    laptop.run("skep stack deploy site -c site.yml --yes");
+    let files = "cd /srv/shared; find www data -mindepth 1 -printf '%p %U:%G\\n'";
+    bench.settles_to(BOARD, files, "www/index.html 1000:1000\ndata/name 1000:1000");
+    // The restore that follows needs an empty share.
+    bench.on(BOARD, "docker service rm site_web");
+    bench.settles_within(Duration::from_secs(120), BOARD, "docker ps -qf name=site_web | wc -l", "0");
+    bench.on(BOARD, "rm -r /srv/shared/www /srv/shared/data");
 }
 
 fn the_backup_has_the_share(bench: &Bench, laptop: &Laptop<'_>) {

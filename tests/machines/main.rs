@@ -15,6 +15,7 @@ mod import;
 #[path = "../lab/laptop.rs"]
 mod laptop;
 mod lost;
+mod nas;
 mod nfs;
 mod outage;
 #[path = "../lab/phone.rs"]
@@ -22,6 +23,7 @@ mod phone;
 #[expect(dead_code, reason = "what the tests on lab nodes need besides")]
 #[path = "../lab/registry.rs"]
 mod registry;
+mod squash;
 #[expect(dead_code, reason = "what the tests on lab nodes need besides")]
 #[path = "../lab/support.rs"]
 mod support;
@@ -46,6 +48,8 @@ fn main() -> ExitCode {
         program: Program::Machines,
         tests: [
             nfs::trials(),
+            squash::trials(),
+            nas::trials(),
             outage::trials(),
             card::trials(),
             lost::trials(),

@@ -78,7 +78,7 @@ fn outlives_reboots(bench: &Bench) {
     bench.on(
         "n2",
         &format!(
-            "tar -C / -ch usr/bin/busybox | docker import - box:1
+            "install -d -o 999 -g 999 /run/image/data; tar -C / -ch usr/bin/busybox -C /run/image data | docker import - box:1
              docker service create --quiet --detach --no-resolve-image --name writer {writer} --restart-delay 15s \
              box:1 /usr/bin/busybox sh -c 'while :; do echo alive >/data/alive; sleep 3; done'"
         ),
