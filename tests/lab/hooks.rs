@@ -10,6 +10,8 @@ pub(crate) fn trials() -> Vec<Test> {
 
 fn hooks() {
     let bench = Bench::with_engine("hooks", 2);
+    // A hook runs only if its phase has work.
+    bench.on("n2", "sysctl -qw net.ipv4.ip_forward=0");
     let told = bench.file("told");
     fs::write(
         bench.file("after-kernel.sh"),
