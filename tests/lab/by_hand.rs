@@ -139,6 +139,8 @@ fn in_the_way() {
     bench.skep(&["plan"]).prints("iptables-legacy drops the packets of containers on n2");
     bench.skep(&["audit"]).prints("`iptables-legacy -P FORWARD ACCEPT`").prints("[ip-forwarding]");
     bench.on("n2", "iptables-legacy -P FORWARD ACCEPT");
+    bench.skep(&["audit", "-v"]).never("reaches unpublished ports");
+    bench.on("n1", "echo net.ipv4.ip_forward=1 >/etc/sysctl.d/60-skep-net.ipv4.ip_forward.conf");
     bench.skep(&["audit", "-v"]).never("iptables-legacy drops").prints("reaches unpublished ports");
     bench.on(
         "n2",
