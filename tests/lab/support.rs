@@ -314,7 +314,7 @@ impl Bench {
         }
     }
 
-    /// Gives nodes an image that sleeps: there is no registry to ask. Like a real one, it has a `/data` of its own user.
+    /// Gives nodes an image that sleeps, and that needs no registry. Like a real one, it has a `/data` of its own user.
     pub(crate) fn give_sleeper(&self, nodes: &[&str]) {
         for node in nodes {
             self.on(

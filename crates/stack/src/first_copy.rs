@@ -31,7 +31,7 @@ pub enum Copied {
     Unmounted(String),
     /// The node lacks the image. This is what its engine said.
     NoImage(String),
-    /// The server lets nobody write there, for this reason.
+    /// The server refuses to write to the volume, for this reason.
     Refused(String),
 }
 

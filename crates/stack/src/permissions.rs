@@ -284,7 +284,7 @@ impl FailedContainer {
         }
     }
 
-    /// Whether its start script runs `chown` without asking who it is, and for whom.
+    /// Whether the start script runs `chown` for a fixed owner, and does not check its own user first.
     fn always_changes_owners(&self) -> bool {
         let has = |words: &[&str]| words.iter().any(|words| self.start_script.contains(words));
         has(&["chown "]) && !has(&["id -u", "UID", "whoami"]) && self.user_variables().is_none()

@@ -13,7 +13,7 @@ use crate::run::nodes::connections::Connections;
 use crate::run::nodes::share_trials;
 use crate::run::workflow::Workflow;
 
-/// How often a share is used while it does not answer. A server that has just started lets nobody open a file for 90 seconds.
+/// How often a share is used while it does not answer. A server that has just started may open no files for 90 seconds.
 const TRIES: usize = 4;
 
 /// Adds to a plan what servers say to the nodes that lack their shares. A new node that a server refuses is not written to the

@@ -71,6 +71,8 @@ mod tests {
         let keys = desire::keys(&world.inventory, &world.inventory.nodes[0], &world.choices);
         let host = world.host_mut("n1");
         see(host, keys, bare);
+        let off = sysctl::Observed { running: Some("0".to_owned()), configured: None };
+        host.observed.insert(Key::Sysctl(IPV4.to_owned()), Ok(Observed::Sysctl(off)));
         host.facts.surroundings.hardware.links = Links {
             bridges: vec![Bridge { name: "br0".to_owned(), forwarding: Forwarding::Passes }],
             is_ipv6_host: true,
@@ -80,7 +82,7 @@ mod tests {
         let titles = titles(&make(&world.view()));
         let place = |words: &str| titles.iter().position(|title| title.contains(words)).expect(words);
         let order =
-            ["eth0/7.accept_ra to 2", "conf.all.forwarding to 1", "ip_forward", "docker.io"].map(place);
+            ["eth0/7.accept_ra to 2", "conf.all.forwarding to 1", "ip_forward to 1", "docker.io"].map(place);
         assert!(order.is_sorted(), "{titles:?}");
     }
 
