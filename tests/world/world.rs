@@ -2,6 +2,10 @@
 
 #![cfg_attr(not(test), expect(missing_docs, reason = "only tests use it, and the names say it all"))]
 
+// The tests of `skep-plan` include this file as a module, and take this one from the crate.
+#[cfg(not(test))]
+pub mod inspected;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -76,8 +80,15 @@ impl World {
         }
     }
 
-    /// What the planner is given.
+    /// What the planner is given. In the tests of `skep-plan`, an audit must also find each fault that stops `skep up`.
     pub fn view(&self) -> ClusterView<'_> {
+        #[cfg(test)]
+        crate::audited::assert_no_stopped_node_is_ready(self);
+        self.view_without_audit()
+    }
+
+    /// For tests with thousands of worlds.
+    pub fn view_without_audit(&self) -> ClusterView<'_> {
         ClusterView {
             membership: Default::default(),
             inventory: &self.inventory,

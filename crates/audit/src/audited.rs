@@ -1,16 +1,9 @@
 //! Healthy made-up hosts for the tests of the checks. Each test adds one fault.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 
-use skep_agent::facts::inspection::access::{Account, Sshd};
-use skep_agent::facts::inspection::boot::Names;
-use skep_agent::facts::inspection::network::{Link, Network, Route};
-use skep_agent::facts::inspection::space_and_memory::Disk;
-use skep_agent::facts::inspection::{Access, Boot, Packages, Room, Time};
-use skep_agent::facts::{Facts, Inspection, Storage};
+use skep_agent::facts::{Facts, Inspection};
 use skep_agent::host::Fault;
-use skep_agent::resource::repository::sources::{Source, SourceEntry};
 use skep_agent::resource::{self, Change, Key, Observed};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Host;
@@ -18,6 +11,7 @@ use skep_plan::cluster::{Finding, Severity};
 use skep_plan::plan::{Action, Plan, desire};
 use skep_plan::rules::distribution;
 use skep_world::World;
+use skep_world::inspected::make_healthy;
 
 use super::deep::Deep;
 use super::open_steps::errors_of;
@@ -57,7 +51,7 @@ impl Audited {
     /// The hosts of a world, and in addition what only an audit reads.
     pub(crate) fn of(mut world: World) -> Self {
         for (place, host) in world.hosts.values_mut().enumerate() {
-            make_healthy(&mut host.facts, place + 1);
+            make_healthy(&mut host.facts, place + 1, &crate::kernel::options());
             let packages = resource::packages::Observed::default();
             host.observed
                 .insert(Key::Packages(distribution::asked().into()), Ok(Observed::Packages(packages)));
@@ -206,115 +200,6 @@ fn line(verdict: &Finding) -> String {
     let severity = format!("{:?}", verdict.severity).to_lowercase();
     let words = [severity].into_iter().chain(verdict.nodes.iter().map(ToString::to_string));
     format!("{}: {}", words.collect::<Vec<_>>().join(" "), verdict.message)
-}
-
-/// Sets the facts of a healthy host that [`World`] does not set.
-fn make_healthy(facts: &mut Facts, place: usize) {
-    facts.system.machine_id = format!("{place:032x}");
-    facts.system.memory = 4 << 30;
-    facts.system.processors = 4;
-    facts.system.free_disk = 20 << 30;
-    facts.kernel.release = "6.1.0-44-amd64".to_owned();
-    for interface in &mut facts.network {
-        interface.mac = format!("02:00:00:00:00:{place:02x}");
-    }
-    facts.storage = ["/etc", "/usr", "/var/lib"].map(disk).into();
-    facts.inspection = Some(Box::new(Inspection {
-        access: access(),
-        boot: boot(&facts.system.hostname, &facts.kernel.release),
-        time: Time { running: vec!["systemd-timesyncd.service".to_owned()], rtc: true, ..Time::default() },
-        room: room(),
-        packages: packages(),
-        network: network(),
-        ..Inspection::default()
-    }));
-    super::kernel::world::make_healthy(facts);
-}
-
-/// Root logs in with a key.
-fn access() -> Access {
-    let options = [
-        ("permitrootlogin", "without-password"),
-        ("pubkeyauthentication", "yes"),
-        ("passwordauthentication", "yes"),
-        ("kbdinteractiveauthentication", "no"),
-        ("maxsessions", "10"),
-        ("maxstartups", "10:30:100"),
-        ("maxauthtries", "6"),
-        ("logingracetime", "120"),
-        ("allowtcpforwarding", "yes"),
-        ("disableforwarding", "no"),
-        ("permitopen", "any"),
-        ("forcecommand", "none"),
-        ("chrootdirectory", "none"),
-    ];
-    let options = options.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
-    let account = Account {
-        user: "root".to_owned(),
-        local: true,
-        groups: vec!["root".to_owned()],
-        ..Account::default()
-    };
-    Access { root: true, account, sshd: Sshd::Options(options.into()), ..Access::default() }
-}
-
-fn boot(hostname: &str, kernel: &str) -> Boot {
-    Boot {
-        modular: true,
-        kernels: vec![kernel.to_owned()],
-        names: Names {
-            kernel: hostname.to_owned(),
-            hosts: format!("127.0.1.1 {hostname}"),
-            lookup: "hosts: files dns".to_owned(),
-        },
-        ..Boot::default()
-    }
-}
-
-fn room() -> Room {
-    let holds = ["/", "/etc", "/usr", "/boot", "/var/lib", "/var/log", "/var/lib/docker"];
-    let root = Disk {
-        holds: holds.into_iter().map(Into::into).collect(),
-        kind: "ext4".to_owned(),
-        source: "/dev/sda1".to_owned(),
-        size: 40 << 30,
-        files: Some(2_000_000),
-        storage: disk("/"),
-    };
-    Room { disks: vec![root], memory: 4 << 30, available: 3 << 30, swaps: Vec::new(), ram_log: 0 }
-}
-
-fn packages() -> Packages {
-    let entry = SourceEntry {
-        uri: "http://deb.debian.org/debian".to_owned(),
-        suite: "bookworm".to_owned(),
-        signed_by: String::new(),
-    };
-    let source = Source { file: "/etc/apt/sources.list".to_owned(), entry };
-    Packages { sources: vec![source], ..Packages::default() }
-}
-
-fn network() -> Network {
-    let link = Link { name: "eth0".into(), mtu: 1500, up: true, ..Link::default() };
-    let router = "192.168.2.254".parse().expect("an address");
-    let out = Route { to: (Ipv4Addr::UNSPECIFIED.into(), 0), link: "eth0".into(), router: Some(router) };
-    Network {
-        links: vec![link],
-        routes: vec![out],
-        resolvers: Some(vec![router.to_string()]),
-        ..Network::default()
-    }
-}
-
-/// A file system with much free space.
-pub(crate) fn disk(directory: &str) -> Storage {
-    Storage {
-        directory: directory.into(),
-        read_only: false,
-        noexec: false,
-        free: 20 << 30,
-        free_files: Some(1_000_000),
-    }
 }
 
 #[test]

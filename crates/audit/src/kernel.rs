@@ -20,8 +20,6 @@ mod table;
 mod target;
 #[cfg(test)]
 mod tests;
-#[cfg(test)]
-pub(super) mod world;
 
 use std::collections::BTreeSet;
 

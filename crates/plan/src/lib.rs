@@ -10,6 +10,8 @@ extern crate self as skep_plan;
 #[path = "../../../tests/world/world.rs"]
 mod world;
 
+#[cfg(test)]
+mod audited;
 pub mod away;
 pub mod checks;
 pub mod cluster;

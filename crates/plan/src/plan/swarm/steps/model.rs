@@ -101,7 +101,7 @@ fn run(state: &State) -> Vec<(usize, SwarmAction)> {
     let world = world(state);
     let place =
         |node: &NodeName| state.iter().enumerate().position(|(place, _)| name(place) == node.0).unwrap();
-    let plan = steps(&world.view());
+    let plan = steps(&world.view_without_audit());
     let action = |action: &Action| match action {
         Action::Swarm(action) => action.clone(),
         other => panic!("{other:?}"),

@@ -1,0 +1,83 @@
+//! Audits each world that a test of this crate makes, so that no fault stops `skep up` on a node that the audit calls ready.
+
+use std::collections::BTreeMap;
+
+use skep_agent::host::Fault;
+use skep_audit::readiness::{JOBS, Readiness};
+use skep_audit::{CheckInput, Report};
+use skep_inventory::model::NodeName;
+use skep_world::inspected::make_healthy;
+
+use crate::plan::{Plan, desire, make};
+use crate::world::World;
+
+/// Why a resource cannot be read that the test has not set up.
+const NOT_SET_UP: &str = "not set up";
+
+pub(crate) fn assert_no_stopped_node_is_ready(world: &World) {
+    let plan = plan_of(world);
+    if plan.refusals.is_empty() && plan.problems.is_empty() {
+        return;
+    }
+    let report = audit(world, &plan);
+    for error in plan.refusals.iter().chain(&plan.problems) {
+        let stopped = world.hosts.keys().filter(|node| error.nodes.is_empty() || error.nodes.contains(node));
+        for node in stopped {
+            assert!(!is_ready(node, &report), "{node} is ready, but `skep up` says: {}", error.message);
+        }
+    }
+    let all_answer = world.hosts.len() == world.inventory.nodes.len();
+    if let Some(refusal) = plan.refusals.first().filter(|_| all_answer) {
+        let all_are_ready = world.hosts.keys().all(|node| is_ready(node, &report));
+        assert!(!all_are_ready, "all nodes are ready, but `skep up` refuses: {}", refusal.message);
+    }
+}
+
+fn is_ready(node: &NodeName, report: &Report) -> bool {
+    JOBS.iter().all(|job| job.readiness(node, report) != Readiness::NotReady)
+}
+
+fn plan_of(world: &World) -> Plan {
+    let mut world = world.clone();
+    for node in &world.inventory.nodes {
+        let Some(host) = world.hosts.get_mut(&node.name) else { continue };
+        for key in desire::keys(&world.inventory, node, &world.choices) {
+            host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", NOT_SET_UP)));
+        }
+    }
+    let mut plan = make(&world.view_without_audit());
+    plan.problems.retain(|problem| !problem.message.contains(NOT_SET_UP));
+    plan
+}
+
+/// The audit was built with another copy of this crate's types, so it gets copies of the world and of the plan.
+fn audit(world: &World, plan: &Plan) -> Report {
+    let mut copy = skep_world::World::new(&world.inventory.name);
+    for (place, (name, host)) in world.hosts.iter().enumerate() {
+        copy = copy.worker(&name.0);
+        let copied = copy.host_mut(&name.0);
+        copied.facts = host.facts.clone();
+        copied.observed = host.observed.clone();
+        copied.clock_offset_ms = host.clock_offset_ms;
+        let options = skep_audit::wanted(&world.inventory, name).kernel_options;
+        make_healthy(&mut copied.facts, place + 1, &options);
+    }
+    copy.inventory = world.inventory.clone();
+    let plan = serde_json::from_value(serde_json::to_value(plan).unwrap()).unwrap();
+    let verdicts = skep_audit::examine(&CheckInput {
+        view: &copy.view(),
+        plan: Some(&plan),
+        unreachable: &BTreeMap::new(),
+        reach: None,
+        deep: None,
+        services: None,
+    });
+    Report::new(world.inventory.name.clone(), Vec::new(), verdicts)
+}
+
+#[test]
+fn a_world_without_a_fault_is_ready() {
+    let world = World::new("home").manager("n1").worker("n2");
+    let report = audit(&world, &plan_of(&world));
+    assert!(world.hosts.keys().all(|node| is_ready(node, &report)), "{:#?}", report.verdicts);
+}
