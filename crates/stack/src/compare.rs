@@ -8,6 +8,8 @@ use skep_agent::resource::file::sha256;
 use skep_docker::Spec;
 use skep_docker::compare::{COMMANDS, has_same_mode, parts, replaces_tasks, without_defaults};
 
+use crate::tasks::without_passwords;
+
 /// The label of a service whose update skep has resumed. Only a changed specification ends an update that hangs.
 pub const RESUMED: &str = "skep.resumed";
 
@@ -106,6 +108,7 @@ fn show(key: &str, value: &str) -> String {
         #[expect(clippy::cast_precision_loss, reason = "processors are few")]
         Ok(nano) if last == "cpus" => format!("{}", nano as f64 / 1e9),
         _ if key == "security_opt.seccomp.profile" => format!("sha256:{:.12}", sha256(value.as_bytes())),
+        _ if key.starts_with("volumes.") => masked(&without_passwords(value)),
         _ => masked(value),
     }
 }

@@ -282,20 +282,8 @@ fn item_of(list: &str, item: &Value) -> (String, String) {
         }
         "Networks" => (part("Target"), part("Aliases")),
         "Mounts" => {
-            let mut rest = item.clone();
-            let map = rest.as_object_mut();
-            let volume = map.and_then(|map| {
-                ["Target", "Source", "Type"].iter().for_each(|key| {
-                    map.remove(*key);
-                });
-                if let Some(options) = map.get_mut("VolumeOptions").and_then(Value::as_object_mut) {
-                    options.remove("Labels");
-                }
-                map.retain(|_, value| value.as_object().is_none_or(|map| !map.is_empty()));
-                (!map.is_empty()).then(|| format!(" {}", Value::Object(map.clone())))
-            });
             let source = if part("Source").is_empty() { part("Type") } else { part("Source") };
-            (part("Target"), source + &volume.unwrap_or_default())
+            (part("Target"), [vec![source], mount_options("", item)].concat().join(" "))
         }
         "Configs" | "Secrets" => {
             let file = &item["File"];
@@ -308,6 +296,26 @@ fn item_of(list: &str, item: &Value) -> (String, String) {
         "Ulimits" => (part("Name"), format!("{} {}", part("Soft"), part("Hard"))),
         _ => (String::new(), item.to_string()),
     }
+}
+
+/// The options in a part of a mount, as words: `nocopy`, `type=nfs`.
+fn mount_options(parent: &str, section: &Value) -> Vec<String> {
+    let options_of = |(key, value): (&String, &Value)| {
+        let name = match (parent, key.as_str()) {
+            ("", "Target" | "Source" | "Type") | ("VolumeOptions", "Labels") => return Vec::new(),
+            ("", "ReadOnly") => "ro".to_owned(),
+            ("DriverConfig", "Name") => "driver".to_owned(),
+            ("Options", _) => key.clone(),
+            _ => key.to_lowercase(),
+        };
+        match value {
+            Value::Object(_) => mount_options(key, value),
+            Value::Bool(true) => vec![name],
+            Value::String(word) if !word.contains(' ') => vec![format!("{name}={word}")],
+            _ => vec![format!("{name}={value}")],
+        }
+    };
+    section.as_object().into_iter().flatten().flat_map(options_of).collect()
 }
 
 fn text(value: &Value) -> String {

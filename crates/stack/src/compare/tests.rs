@@ -102,6 +102,19 @@ fn changes_are_told_by_the_keys_of_the_file() {
             true,
         ),
         (
+            container(
+                json!({"Mounts": [{"Type": "volume", "Source": "a", "Target": "/x", "ReadOnly": true}]}),
+            ),
+            container(json!({"Mounts": [{"Type": "volume", "Source": "a", "Target": "/x", "VolumeOptions": {
+                "DriverConfig": {"Options": {"o": "vers=3.0,password=open barley", "type": "cifs"}},
+                "Labels": {"a": "b"},
+                "NoCopy": true,
+            }}]})),
+            "volumes./x",
+            [Some("a ro"), Some("a o=\"vers=3.0,password=***\" type=cifs nocopy")],
+            true,
+        ),
+        (
             rest(json!({"UpdateConfig": {"Parallelism": 1}})),
             rest(json!({"UpdateConfig": {"Parallelism": 0}})),
             "deploy.update_config.parallelism",
