@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# Mounts a volume at $point as the engine would, and goes there. Only this script sees the mount, which ends with it.
+# Mounts a volume at $point as the engine would. Only this script sees the mount, which ends with it.
 set -eo pipefail
 kind=$1 options=$2 device=$3 server=$4
 shift 4

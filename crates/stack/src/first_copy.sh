@@ -59,8 +59,10 @@ copy() {
 [ -w "$point" ] || become "$(stat -c %u:%g "$point")"
 result=copied
 if ! as_user test -d "$complete"; then
-    # A folder that nobody may list is not known to be empty.
-    content=$(as_user find "$point" -mindepth 1 -maxdepth 1 ! -path "$partial" -print -quit 2>&1) || true
+    if ! content=$(as_user find "$point" -mindepth 1 -maxdepth 1 ! -path "$partial" -print -quit 2>&1); then
+        echo "refused ${content##*: }"
+        exit 0
+    fi
     if [ -n "$content" ]; then
         echo unchanged
         exit 0

@@ -186,7 +186,7 @@ impl<'i> Refusal<'i> {
     }
 
     fn help(&self, container: &FailedContainer, writer: Option<Ids>, owner: Option<Ids>) -> String {
-        let SharedFolder { share, target, below, .. } = &self.folder;
+        let SharedFolder { share, target, .. } = &self.folder;
         let local =
             format!("give {target} a local volume, such as `data: {{}}` under `volumes`, and back that up");
         if container.is_database() {
@@ -197,15 +197,7 @@ impl<'i> Refusal<'i> {
         let is_writer = container.uid() == Some(uid);
         let is_of_another_user = owner.is_some_and(|ids| ids.0 != uid);
         if is_of_another_user || (self.operation == Operation::Write && (is_all_one || is_writer)) {
-            if share.elsewhere.is_some() {
-                return self.help_without_writer();
-            }
-            let folder =
-                typed_word(&share.path.join(below).components().collect::<PathBuf>().to_string_lossy());
-            return format!(
-                "no line of the service helps while these files are not those of {uid}:{gid}; on {}, run `chown -R {uid}:{gid} {folder}`",
-                share.server
-            );
+            return self.help_with_owner((uid, gid));
         }
         if is_writer || (self.operation == Operation::Chown && container.always_changes_owners()) {
             return format!("no line helps, because its image insists on other owners: {local}");
@@ -216,6 +208,27 @@ impl<'i> Refusal<'i> {
             ),
             None => format!("write `user: \"{uid}:{gid}\"` in the service, and deploy it again"),
         }
+    }
+
+    /// The fix if the files belong to another user than the one who writes.
+    fn help_with_owner(&self, (uid, gid): Ids) -> String {
+        let SharedFolder { share, below, .. } = &self.folder;
+        if share.elsewhere.is_some() {
+            return self.help_without_writer();
+        }
+        let folder = typed_word(&share.path.join(below).components().collect::<PathBuf>().to_string_lossy());
+        // The whole share also has the files of others.
+        let fix = if below.as_os_str().is_empty() {
+            format!(
+                "give that user the files in {folder} that this service writes, or give the service a new folder in the share"
+            )
+        } else {
+            format!("run `chown -R {uid}:{gid} {folder}`")
+        };
+        format!(
+            "no line of the service helps while these files are not those of {uid}:{gid}; on {}, {fix}",
+            share.server
+        )
     }
 
     fn help_without_writer(&self) -> String {

@@ -50,8 +50,10 @@ fn on_shares<'s, 'i>(
 fn running_version(volume: &Volume, swarm: &SwarmSnapshot) -> Option<String> {
     swarm.services.iter().find_map(|service| {
         let own = trial::volumes(service.spec()).into_iter().find(|own| own.name == volume.name)?;
-        let works = Assessment::of(service, swarm).health.condition < Condition::Failed;
-        version(&own.options).filter(|_| works).map(str::to_owned)
+        if Assessment::of(service, swarm).health.condition >= Condition::Failed {
+            return None;
+        }
+        version(&own.options).map(str::to_owned)
     })
 }
 

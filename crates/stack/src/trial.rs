@@ -42,7 +42,10 @@ pub fn volumes(spec: &Spec) -> BTreeSet<Volume> {
 }
 
 pub(crate) fn of_mount(mount: Mount<'_>) -> Option<Volume> {
-    of_options(mount.source().filter(|_| mount.plugin().is_none())?, mount.options())
+    if mount.plugin().is_some() {
+        return None;
+    }
+    of_options(mount.source()?, mount.options())
 }
 
 /// The volume with this name and these options. None unless it is on an NFS server, and the same on each node.

@@ -359,7 +359,8 @@ async fn deploy_to_swarm(
         .await
         .map_err(image::pull::before_any_change)?;
     folders::make(flow.connections(), &shown.folders).await?;
-    Box::pin(share_volumes::copy_for_services(flow.connections(), (wanted, &planned.work), before, logins))
+    let sent = if how.sends_logins { logins } else { &Logins::default() };
+    Box::pin(share_volumes::copy_for_services(flow.connections(), (wanted, &planned.work), before, sent))
         .await?;
     plugins::install(flow.connections(), manager, planned, logins).await?;
     let connections = flow.connections();

@@ -1,5 +1,8 @@
 //! Prepares the volumes with `share:` for a deployment: asks their servers for versions, and makes their first copies.
 
+use std::pin::pin;
+use std::time::Duration;
+
 use skep_agent::host::Fault;
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_engine::{Api, SOCKET};
@@ -14,6 +17,7 @@ use skep_stack::placement::eligible;
 use skep_stack::plan::ServiceChange;
 use skep_stack::share_volumes::{self, Versions};
 use skep_view::report::{Level, finding};
+use tokio::time::timeout;
 
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
@@ -21,6 +25,9 @@ use crate::run::nodes::share_trials;
 
 /// The most that a copy may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
+
+/// How long a copy may take before the user hears of it.
+const SILENCE: Duration = Duration::from_secs(10);
 
 /// Fits the volumes of a stack to their servers, and to its running services.
 pub(super) async fn fit(connections: Connections<'_>, stack: &mut Stack, swarm: &SwarmSnapshot) {
@@ -71,9 +78,15 @@ pub(super) async fn copy(
     for node in nodes {
         // The outer fault is that of the connection.
         let on_node = async |session: &HostSession| Ok(copy_on(session, first, logins).await);
-        let Some((_, Ok(copied))) = connections.on_nodes(|name| name == node, on_node).await.pop() else {
-            continue;
+        let mut copying = pin!(connections.on_nodes(|name| name == node, on_node));
+        let mut answers = match timeout(SILENCE, &mut copying).await {
+            Ok(answers) => answers,
+            Err(_) => {
+                run.note(&format!("{service}: {node} prepares the volume at {target} on its share"));
+                copying.await
+            }
         };
+        let Some((_, Ok(copied))) = answers.pop() else { continue };
         let broken_off = |fault| {
             let message = format!(
                 "{service}: cannot copy the image's {target} to its share: {fault}; no service was changed"

@@ -67,7 +67,7 @@ pub(crate) fn not_exportable(subject: &InspectedHost<'_>) -> Vec<Finding> {
 /// What will not work, or puts data in danger. Who may use the exports is only judged if they are about to change, so
 /// that not every plan repeats it.
 pub(crate) fn dangers(subject: &InspectedHost<'_>, exports_change: bool) -> Vec<Finding> {
-    let mut found = [root::judge(subject), containers::judge(subject)].concat();
+    let mut found = [root::judge_planned(subject), containers::judge(subject)].concat();
     match (subject.is_server(), exports_change) {
         (false, _) => errors(found),
         (true, false) => errors([found, not_exportable(subject), directories::moved(subject)].concat()),

@@ -13,12 +13,15 @@ fn explained(share: &str, line: &str, container: FailedContainer) -> Option<Stri
     with_owner(share, line, container, share.starts_with("from").then_some((1024, 100)))
 }
 
-fn with_owner(share: &str, line: &str, container: FailedContainer, owner: Option<Ids>) -> Option<String> {
+fn inventory(share: &str) -> Inventory {
     let text = format!(
         "nodes: {{n1: {{address: 10.0.0.1, role: manager}}}}\nshares: {{s: {{{share}, mount: {{at: /mnt/s}}}}}}"
     );
-    let inventory =
-        skep_inventory::read("c.yml".as_ref(), &text, &Surroundings::of("c.yml".as_ref())).unwrap().inventory;
+    skep_inventory::read("c.yml".as_ref(), &text, &Surroundings::of("c.yml".as_ref())).unwrap().inventory
+}
+
+fn with_owner(share: &str, line: &str, container: FailedContainer, owner: Option<Ids>) -> Option<String> {
+    let inventory = inventory(share);
     let folder = SharedFolder::of_bind("/mnt/s/app", "/data", &inventory)?;
     let Explanation { cause, help } =
         Refusal::find(&[line.to_owned()], &[folder])?.explain(&container, owner);
@@ -99,4 +102,16 @@ fn a_folder_of_another_user_is_not_blamed_on_the_image() {
         with_owner(&of_node(ALL_SQUASH), CHOWN, container("", Some(("PUID", "1000")), ""), Some((0, 0)))
             .unwrap();
     assert!(said.ends_with("on n1, run `chown -R 1000:1000 /srv/s/app`"), "{said}");
+}
+
+#[test]
+fn nobody_is_told_to_change_the_owner_of_a_whole_share() {
+    let inventory = inventory(&of_node(ALL_SQUASH));
+    let folder = SharedFolder::of_bind("/mnt/s/", "/data", &inventory).unwrap();
+    let refusal = Refusal::find(&[WRITE.to_owned()], &[folder]).unwrap();
+    let help = refusal.explain(&container("33", None, ""), None).help;
+    assert!(
+        help.contains("the files in /srv/s that this service writes") && !help.contains("chown"),
+        "{help}"
+    );
 }

@@ -8,12 +8,20 @@ use crate::rules::InspectedHost;
 
 /// Finds exports that an `fsid=0` root hides.
 pub fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let exports = export::all(subject);
+    judge_exports(subject, &export::all(subject))
+}
+
+/// Finds exports that a root will hide after `skep up`.
+pub(super) fn judge_planned(subject: &InspectedHost<'_>) -> Vec<Finding> {
+    judge_exports(subject, &export::planned(subject))
+}
+
+fn judge_exports(subject: &InspectedHost<'_>, exports: &[Export]) -> Vec<Finding> {
     let mut roots: Vec<&Export> = exports.iter().filter(|export| export.is_root()).collect();
     roots.sort_by_key(|root| !root.wanted);
     match export::one_a_directory(roots)[..] {
         [] => vec![Finding::ok("no export has `fsid=0`: clients mount full paths")],
-        [root] => super::or_ok(hidden(subject, &exports, root), || only(subject, root)),
+        [root] => super::or_ok(hidden(subject, exports, root), || only(subject, root)),
         [first, ref others @ ..] => others.iter().map(|other| two(first, other)).collect(),
     }
 }
