@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::mounts::Row;
+use crate::host::mounts::{MountInfo, Row};
 use crate::resource::mount::declared::Declared;
 
 /// A share that is mounted, or that its first use mounts.
@@ -16,7 +16,7 @@ pub struct NetworkMount {
     pub source: String,
 }
 
-/// Leaves out Docker's volumes, whose sources name no server.
+/// Leaves out Docker's volumes.
 pub(super) fn find(table: &[Row], declared: &[Declared]) -> Vec<NetworkMount> {
     let is_share = |fstype: &str| ["nfs", "nfs4", "cifs", "smb3"].contains(&fstype);
     let source_of = |row: &Row| {
@@ -24,13 +24,21 @@ pub(super) fn find(table: &[Row], declared: &[Declared]) -> Vec<NetworkMount> {
             let line = declared.iter().find(|line| line.at == row.at && is_share(&line.fstype));
             return line.map(|line| line.source.clone());
         }
-        (is_share(&row.info.fstype) && !row.info.source.starts_with(':')).then(|| row.info.source.clone())
+        (is_share(&row.info.fstype) && !row.at.ends_with("_data")).then(|| with_server(&row.info))
     };
     let mounts =
         table.iter().filter_map(|row| Some(NetworkMount { source: source_of(row)?, at: row.at.clone() }));
     let mut mounts = Vec::from_iter(mounts);
     mounts.dedup();
     mounts
+}
+
+/// A mount has the source of a volume, without a server, if that has mounted the same folder first.
+fn with_server(mount: &MountInfo) -> String {
+    match mount.options.iter().find_map(|option| option.strip_prefix("addr=")) {
+        Some(server) if mount.source.starts_with(':') => format!("{server}{}", mount.source),
+        _ => mount.source.clone(),
+    }
 }
 
 #[cfg(test)]
@@ -46,9 +54,20 @@ mod tests {
                      40 22 0:50 / /mnt/a rw - nfs4 nas:/a rw\n\
                      41 22 0:51 / /mnt/b rw - autofs systemd-1 rw\n\
                      42 22 0:52 / /proc/sys/fs/binfmt_misc rw - autofs systemd-1 rw\n\
-                     43 22 0:53 / /var/lib/docker/volumes/v/_data rw - nfs4 :/v rw\n";
+                     43 22 0:53 / /var/lib/docker/volumes/v/_data rw - nfs4 :/v rw\n\
+                     44 22 0:53 / /mnt/v rw - nfs4 :/v rw,addr=10.0.0.1\n";
         let (_root, host) = host(&[("etc/fstab", "//nas/b /mnt/b cifs noauto,x-systemd.automount 0 0\n")]);
         let found = find(&Vec::from_iter(rows(table)), &declared::read(&host));
-        assert_eq!(Vec::from_iter(found.iter().map(|mount| &mount.source)), ["nas:/a", "//nas/b"]);
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|mount| &mount.source)),
+            ["nas:/a", "//nas/b", "10.0.0.1:/v"]
+        );
+    }
+
+    #[test]
+    fn a_mount_may_have_the_source_of_a_volume() {
+        use crate::resource::mount::is_source;
+        assert!(is_source(":/srv/a", "nas:/srv/a/") && is_source("nas:/", ":/"));
+        assert!(!is_source(":/a", "nas:/srv/a") && !is_source("nas:/a", "other:/a"));
     }
 }

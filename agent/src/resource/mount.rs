@@ -306,7 +306,10 @@ pub fn is_source(one: &str, other: &str) -> bool {
         Some(shorter) if !shorter.ends_with(':') => shorter.to_owned(),
         _ => source.to_owned(),
     };
-    plain(one) == plain(other)
+    // The kernel shows the name under which a folder was first mounted, and Docker's volumes name no server.
+    let is_without_server = |short: &str, long: &str| short.starts_with(":/") && long.ends_with(short);
+    let (one, other) = (plain(one), plain(other));
+    one == other || is_without_server(&one, &other) || is_without_server(&other, &one)
 }
 
 /// Whether `source` is mounted. For a bind mount, the kernel only names the disk and not the directory, so the unit has

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use skep_agent::resource::Change;
 use skep_inventory::model::{Inventory, NodeName, Share};
 use skep_inventory::nfs_options::{options, version_of};
-use skep_inventory::sharing::{self, asked_path, negotiates};
+use skep_inventory::sharing::{self, asked_path, negotiates, server_address};
 use skep_plan::cluster::{ClusterView, Finding, Host};
 use skep_plan::plan::{Action, PhaseName, Plan};
 
@@ -56,7 +56,12 @@ impl<'i> Trial<'i> {
                 kind: "nfs".to_owned(),
                 // Locks of version 3 need programs that a new node does not have yet.
                 options: format!("{options},nolock"),
-                device: format!(":{}", asked_path(share, inventory)?.display()),
+                // The kernel may keep this name for the real mount.
+                device: format!(
+                    "{}:{}",
+                    server_address(inventory, share),
+                    asked_path(share, inventory)?.display()
+                ),
             })
         };
         Self {

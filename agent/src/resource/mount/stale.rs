@@ -1,4 +1,4 @@
-//! Finds mounts that their server no longer knows.
+//! Finds mounts that their server no longer knows, or refuses.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,16 +9,28 @@ use crate::host::{Host, at_once};
 /// and skep can end that program.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
 
+const STALE: &str = "Stale file handle";
+
 /// Whether each of the mounts [is stale](is_stale), in their order. None is not mounted, and so not stale. All mounts
 /// are checked at the same time, so many dead servers take no longer than one.
 pub(crate) fn are_stale<'m>(host: &Host, mounts: impl Iterator<Item = Option<&'m PathBuf>>) -> Vec<bool> {
     at_once(&Vec::from_iter(mounts), |at| at.is_some_and(|at| is_stale(host, at)))
 }
 
+/// Whether each of the mounts is stale, or its server no longer lets this host in. A new mount cures only the first.
+pub(crate) fn are_refused<'m>(host: &Host, mounts: impl Iterator<Item = Option<&'m PathBuf>>) -> Vec<bool> {
+    let is_refused = |at: &Path| fails_with(host, at, &[STALE, "Permission denied"]);
+    at_once(&Vec::from_iter(mounts), |at| at.is_some_and(|at| is_refused(at)))
+}
+
 /// Whether the server no longer knows the mounted directory, for example because its disc was replaced. Every access
 /// then fails until the directory is mounted again. A server that does not answer does not count, because it may come
 /// back with the same directory.
 fn is_stale(host: &Host, at: &Path) -> bool {
+    fails_with(host, at, &[STALE])
+}
+
+fn fails_with(host: &Host, at: &Path, errors: &[&str]) -> bool {
     // `--cached=never` makes `stat` ask the server. The cached attributes would still be fine, and so would `stat -f`.
     let asked = host
         .command("stat")
@@ -26,7 +38,7 @@ fn is_stale(host: &Host, at: &Path) -> bool {
         .args([at.to_string_lossy()])
         .limit(TIME_LIMIT)
         .run();
-    asked.is_ok_and(|output| !output.success() && output.stderr.contains("Stale file handle"))
+    asked.is_ok_and(|output| !output.success() && errors.iter().any(|error| output.stderr.contains(error)))
 }
 
 #[cfg(test)]
@@ -49,5 +61,15 @@ mod tests {
         let [a, b, well] = ["/a", "/b", "/well"].map(PathBuf::from);
         let asked = [Some(&a), None, Some(&well), Some(&b)];
         assert_eq!(are_stale(&host, asked.into_iter()), [true, false, false, true]);
+    }
+
+    #[test]
+    fn a_mount_that_its_server_denies_is_refused_but_not_stale() {
+        let root = tempfile::tempdir().expect("a temporary directory");
+        let host = Host::at(root.path());
+        crate::host::tests::install(&host, "stat", "#!/bin/sh\necho 'stat: Permission denied' >&2\nexit 1\n");
+        let at = PathBuf::from("/a");
+        assert_eq!(are_refused(&host, [Some(&at)].into_iter()), [true]);
+        assert_eq!(are_stale(&host, [Some(&at)].into_iter()), [false]);
     }
 }

@@ -1,5 +1,5 @@
 //! What a status needs to know of NFS: whether the servers answer, which containers wait for one that does not, and which have a
-//! mount that its server no longer knows.
+//! mount that its server refuses.
 
 use std::path::Path;
 
@@ -11,9 +11,9 @@ use super::{Nfs, docker, is_nfs};
 use crate::facts::read::mount_table;
 use crate::host::Host;
 use crate::host::mounts::Row;
-use crate::resource::mount::stale::are_stale;
+use crate::resource::mount::stale::are_refused;
 
-/// Fills `mounts`, `answers` and `kept`, in which the users of a stale mount are `gone`. None if the host has no NFS mount.
+/// Fills `mounts`, `answers` and `kept`, in which the users of a refused mount are `gone`. None if the host has no NFS mount.
 pub(in crate::facts) fn read(host: &Host) -> Option<Nfs> {
     let table = mount_table(host, "self");
     let mounts = Vec::from_iter(table.iter().filter(|row| is_nfs(&row.info.fstype)).cloned());
@@ -25,10 +25,11 @@ pub(in crate::facts) fn read(host: &Host) -> Option<Nfs> {
         Server::of(&row.info).is_some_and(|server| !matches!(answers[&server], Answer::Serves(_)))
     };
     let mut kept = users(host, &table, &Vec::from_iter(mounts.iter().filter(hangs)));
-    let are_stale = are_stale(host, mounts.iter().map(|row| (!hangs(&row)).then_some(&row.at)));
-    let stale =
-        Vec::from_iter(mounts.iter().zip(are_stale).filter_map(|(row, is_stale)| is_stale.then_some(row)));
-    kept.extend(users(host, &table, &stale).into_iter().map(|user| Kept { gone: true, ..user }));
+    let are_refused = are_refused(host, mounts.iter().map(|row| (!hangs(&row)).then_some(&row.at)));
+    let refused = Vec::from_iter(
+        mounts.iter().zip(are_refused).filter_map(|(row, is_refused)| is_refused.then_some(row)),
+    );
+    kept.extend(users(host, &table, &refused).into_iter().map(|user| Kept { gone: true, ..user }));
     Some(Nfs { mounts, answers, kept, ..Nfs::default() })
 }
 
