@@ -11,10 +11,12 @@ mod rollout;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use skep_agent::backup::folders::is_folder;
+use skep_agent::facts::hardware::Hardware;
 use skep_docker::{Container, SwarmSnapshot};
-use skep_inventory::model::{Inventory, NodeName, Stack};
+use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::plan::layout::Layout;
 use skep_stack::compose::{Document, ProjectService};
 use skep_stack::listeners::Listener;
@@ -45,8 +47,10 @@ pub struct ProjectInput<'a> {
     pub layout: Layout,
     /// The folders of shares on their servers, which have backups of their own.
     pub exported: Vec<PathBuf>,
-    /// The stacks of the inventory.
-    pub stacks: &'a [Stack],
+    /// What the user wants.
+    pub inventory: &'a Inventory,
+    /// The shares and disks of the nodes. They are only read for [`ProjectChange::new_folders`].
+    pub hardware: BTreeMap<NodeName, Hardware>,
     /// Its containers on the nodes that it leaves.
     pub elsewhere: Vec<Container>,
     /// What all nodes have of the [`ProjectChange::unsure_data`].
@@ -102,7 +106,8 @@ impl<'a> ProjectInput<'a> {
             swarm,
             layout: layout(inventory),
             exported: inventory.shares.iter().map(|share| share.path.clone()).collect(),
-            stacks: &inventory.stacks,
+            inventory,
+            hardware: BTreeMap::new(),
             elsewhere: Vec::new(),
             catalog: Catalog::default(),
             unsent: BTreeMap::new(),
@@ -188,6 +193,14 @@ impl ProjectChange {
             data.filter(|name| layout.stays_behind(name) && (is_new || !on_node.storage.contains(name)));
         let moves = |name: &String| self.rollout().is_some_and(|rollout| rollout.moves(name));
         Vec::from_iter(BTreeSet::from_iter(unsure.filter(|name| !moves(name))))
+    }
+
+    /// The bound folders outside the project's own one that its node does not have yet.
+    pub fn new_folders(&self) -> Vec<&Path> {
+        let home = self.rollout().and_then(|rollout| rollout.wanted.home());
+        let is_outside = |path: &&Path| home.as_ref().is_none_or(|home| !path.starts_with(home.folder()));
+        let names = self.shown.project.iter().flat_map(|project| &project.new_storage);
+        names.filter(|name| is_folder(name)).map(Path::new).filter(is_outside).collect()
     }
 
     /// Lets the safeguards judge it.

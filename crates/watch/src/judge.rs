@@ -67,6 +67,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
     problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
     swarm.iter().for_each(|swarm| bound_shares::add(&mut problems, view, swarm));
+    problems.extend(bound_shares::of_projects(view));
     let unknown = SwarmSnapshot::default();
     let of_projects = project_services(view, swarm.unwrap_or(&unknown));
     problems.extend(projects::problems(view, swarm.unwrap_or(&unknown), &of_projects));

@@ -5,6 +5,7 @@ pub(super) mod deploy;
 pub(crate) mod images;
 pub(crate) mod rollback;
 pub(crate) mod select;
+mod shares;
 pub(crate) mod target;
 pub(crate) mod work;
 

@@ -62,6 +62,20 @@ pub(crate) async fn survey(connections: Connections<'_>, paths: &Paths) -> BTree
         .collect()
 }
 
+/// The shares and disks of the nodes that the run has read, and of the other members that are up.
+pub(crate) async fn hardware(
+    connections: Connections<'_>,
+    swarm: &SwarmSnapshot,
+) -> BTreeMap<NodeName, Hardware> {
+    let read = &connections.fleet.hosts;
+    let up = swarm.members.iter().filter(|member| !member.is_down());
+    let unread =
+        up.filter_map(Member::inventory_name).map(NodeName::from).filter(|node| !read.contains_key(node));
+    let surveys = survey(connections, &unread.map(|node| (node, Default::default())).collect()).await;
+    let known = read.iter().map(|(node, host)| (node.clone(), host.facts.surroundings.hardware.clone()));
+    known.chain(surveys.into_iter().map(|(node, survey)| (node, survey.hardware))).collect()
+}
+
 fn if_absent<E>(answer: (Key, Result<Observed, E>)) -> Option<PathBuf> {
     match answer {
         (Key::Directory(path), Ok(Observed::Directory(directory::Observed::Absent))) => Some(path),

@@ -1,4 +1,5 @@
 use serde_json::{Value, json};
+use skep_agent::facts::network_mounts::NetworkMount;
 use skep_agent::facts::projects::ProjectContainer;
 use skep_stack::image_store::Stored;
 use skep_stack::load::Project;
@@ -53,6 +54,10 @@ fn running(text: &str) -> OnNode {
 }
 
 fn plan(text: &str, on_node: &OnNode) -> ProjectChange {
+    plan_with(text, on_node, BTreeMap::new())
+}
+
+fn plan_with(text: &str, on_node: &OnNode, hardware: BTreeMap<NodeName, Hardware>) -> ProjectChange {
     let swarm = &SwarmSnapshot::default();
     let node = &"n1".into();
     let deployment = Deployment {
@@ -68,7 +73,7 @@ fn plan(text: &str, on_node: &OnNode) -> ProjectChange {
         data: None,
     };
     let world = skep_world::World::new("home");
-    let input = ProjectInput::new(on_node, swarm, &world.inventory);
+    let input = ProjectInput { hardware, ..ProjectInput::new(on_node, swarm, &world.inventory) };
     deployment.plan().decide(&input).plan().clone()
 }
 
@@ -167,4 +172,20 @@ fn a_name_server_is_told_of_systemd_resolved() {
     };
     assert!(problems("ports: ['53:53/udp']")[0].help().contains("DNSStubListener"));
     assert_eq!(problems("ports: ['192.0.2.1:53:53/udp']"), []);
+}
+
+#[test]
+fn no_local_folder_is_made_in_the_place_of_a_share() {
+    let text = "name: home\nservices: {web: {image: 'box:1', volumes: ['/mnt/media/web:/data']}}";
+    let mount = NetworkMount { at: "/mnt/media".into(), source: "nas:/m".to_owned() };
+    let with = Hardware { shares: vec![mount], ..Hardware::default() };
+    let problems = |n1: &Hardware, n2: &Hardware| {
+        let hardware = [("n1".into(), n1.clone()), ("n2".into(), n2.clone())].into();
+        let change = plan_with(text, &OnNode::default(), hardware);
+        assert_eq!(change.new_folders(), [Path::new("/mnt/media/web")]);
+        change.shown.problems
+    };
+    let refusal = problems(&Hardware::default(), &with).remove(0);
+    assert!(refusal.help().starts_with("n2 has nas:/m at /mnt/media: add `media: {from:"), "{refusal:?}");
+    assert_eq!(problems(&with, &Hardware::default()), []);
 }

@@ -170,7 +170,8 @@ fn anonymous_paths<'c>(
 /// The names of a project's volumes begin with its own.
 fn keeps_data_if_renamed(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
     let stack = &change.shown.stack;
-    let was = input.stacks.iter().find(|named| named.name == *stack).and_then(|named| named.was.as_ref());
+    let was =
+        input.inventory.stacks.iter().find(|named| named.name == *stack).and_then(|named| named.was.as_ref());
     if let Some(was) = was
         && was != stack
         && change.rollout().is_some()
@@ -188,7 +189,7 @@ fn keeps_data_if_renamed(change: &ProjectChange, input: &ProjectInput<'_>, verdi
         let Some(key) = new.strip_prefix(stack.as_str()) else { continue };
         let mut owners = input.on_node.storage.iter().filter_map(|old| old.strip_suffix(key));
         let is_left = |owner: &&str| {
-            input.stacks.iter().all(|named| named.was.as_ref().unwrap_or(&named.name) != owner)
+            input.inventory.stacks.iter().all(|named| named.was.as_ref().unwrap_or(&named.name) != owner)
         };
         if key.starts_with('_')
             && let Some(old) = owners.find(is_left)

@@ -6,9 +6,12 @@ use skep_agent::backup::folders::{is_folder, rule_for};
 use skep_agent::project::compose_file::{ComposeFile, SET_ASIDE};
 use skep_agent::project::write::{REPLACED, Replaces};
 use skep_base::words::typed_word;
+use skep_inventory::model::NodeName;
+use skep_plan::checks::partly_shared::{PartlyShared, help_with_mount, mounted_elsewhere};
 use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::compose::{self, ProjectService, Storage};
 use skep_stack::plan::advice;
+use skep_stack::project::share_volumes::mount_of;
 use skep_stack::project::sync::{choices, some_of};
 use skep_stack::project::{Remembers, parts};
 use skep_volumes::ADD_BACKUP;
@@ -152,6 +155,8 @@ fn has_bound_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
             let is_needed = !is_writable && !is_written(change, &name) && !is_explained;
             let help = if let Some((owner, disk)) = input.layout.missing_disk(&name, &node.0) {
                 format!("it belongs on the disk {} of {owner}", disk.display())
+            } else if let Some(help) = help_with_share(&name, node, input) {
+                help
             } else if is_needed && rollout.files.record.roots.contains(Path::new(&name)) {
                 "put it beside the compose file, or restore it from a backup".to_owned()
             } else if is_needed {
@@ -163,6 +168,20 @@ fn has_bound_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
             verdict.refusals.push(Finding::of_service(&service.name(), statement, help));
         }
     }
+}
+
+/// Compose would make a local folder in the place of a share that other nodes have. None if there is no such share.
+fn help_with_share(folder: &str, node: &NodeName, input: &ProjectInput<'_>) -> Option<String> {
+    if let Some(share) = mounted_elsewhere(folder.as_ref(), node, input.inventory) {
+        return Some(help_with_mount(&node.0, &share.name));
+    }
+    // `skep up` mounts it before it deploys.
+    if mount_of(folder.as_ref(), node, input.inventory).is_some() {
+        return None;
+    }
+    let inventory = Some(input.inventory);
+    let share = PartlyShared::find(folder.as_ref(), &input.hardware, inventory)?.lacked_by(node)?;
+    Some(format!("{}: {}", share.statement(), share.help(inventory)))
 }
 
 fn is_written(change: &ProjectChange, folder: &str) -> bool {

@@ -6,7 +6,7 @@ use std::path::Path;
 use skep_agent::facts::hardware::Hardware;
 use skep_agent::facts::network_mounts::NetworkMount;
 use skep_base::words::list;
-use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::model::{Inventory, NodeName, Share};
 use skep_inventory::sharing::reached_at;
 
 /// A share that only some nodes have.
@@ -40,6 +40,12 @@ impl<'a> PartlyShared<'a> {
         (!without.is_empty()).then_some(Self { mount, with, without })
     }
 
+    /// The share, as far as one node lacks it. None if that node has it.
+    pub fn lacked_by(mut self, node: &NodeName) -> Option<Self> {
+        self.without.retain(|own| *own == node);
+        (!self.without.is_empty()).then_some(self)
+    }
+
     /// `n1 and n2 have nas:/media at /mnt/media`.
     pub fn statement(&self) -> String {
         let has = if self.with.len() == 1 { "has" } else { "have" };
@@ -57,9 +63,7 @@ impl<'a> PartlyShared<'a> {
             Some((_, mount)) if self.without.iter().all(|node| mount.on.contains(node)) => {
                 format!("run `skep up`, which mounts it on {nodes} too")
             }
-            Some((name, _)) => {
-                format!("add {nodes} to `on` in the `mount` of the share `{name}`, and run `skep up`")
-            }
+            Some((name, _)) => help_with_mount(&nodes, name),
             None => {
                 let name = at.file_name().unwrap_or_default().display();
                 let login = if source.starts_with("//") { "credentials: FILE, " } else { "" };
@@ -70,6 +74,20 @@ impl<'a> PartlyShared<'a> {
             }
         }
     }
+}
+
+/// The share of the inventory at whose mount point a path is, if that is not mounted on this node, nor served by it.
+pub fn mounted_elsewhere<'i>(path: &Path, node: &NodeName, inventory: &'i Inventory) -> Option<&'i Share> {
+    let has_path = |share: &&Share| share.mount.as_ref().is_some_and(|mount| path.starts_with(&mount.at));
+    let mut shares = inventory.shares.iter().filter(has_path);
+    let is_on_node =
+        |share: &Share| share.server == *node || share.mount.iter().any(|mount| mount.on.contains(node));
+    if shares.clone().any(is_on_node) { None } else { shares.next() }
+}
+
+/// How these nodes get the mount of a share of the inventory.
+pub fn help_with_mount(nodes: &str, share: &str) -> String {
+    format!("add {nodes} to `on` in the `mount` of the share `{share}`, and run `skep up`")
 }
 
 /// Whether a node is the server of a mount, under any of its names.

@@ -1,12 +1,13 @@
-//! Services that bind a path which is on a share on some of their nodes only.
+//! Services and projects that bind a path which is on a share on some of their nodes only.
 
 use std::path::Path;
 
 use skep_base::words::list;
 use skep_docker::{Service, SwarmSnapshot, Task};
 use skep_inventory::model::NodeName;
-use skep_plan::checks::partly_shared::PartlyShared;
+use skep_plan::checks::partly_shared::{PartlyShared, help_with_mount, mounted_elsewhere};
 use skep_plan::cluster::{ClusterView, Finding};
+use skep_stack::compose::Note;
 use skep_stack::placement::eligible;
 
 use crate::{Problem, ProblemKind, Subject};
@@ -27,14 +28,34 @@ pub(super) fn add(problems: &mut Vec<Problem>, view: &ClusterView<'_>, swarm: &S
         let local = Vec::from_iter(local);
         if !local.is_empty() {
             let statement = format!("it binds a local {path} on {}, but {}", list(&local), share.statement());
-            let help = format!("move the local folder away, and keep its files; then {help}");
-            problems.push(Problem::new(
-                ProblemKind::Differs,
-                subject,
-                Finding::of_service(service.name(), statement, help),
-            ));
+            problems.push(local_folder(service.name(), statement, &help));
         }
     }
+}
+
+/// A project stays on its node, so only the mount point of a share of the inventory is known to be a mistake.
+pub(super) fn of_projects(view: &ClusterView<'_>) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (node, host) in view.hosts {
+        for note in Note::on_host(host) {
+            problems.extend(note.storage.iter().find_map(|path| {
+                let share = &mounted_elsewhere(path.as_ref(), node, view.inventory)?.name;
+                let statement =
+                    format!("it binds a local {path} on {node}, in the place of the share `{share}`");
+                Some(local_folder(&note.name, statement, &help_with_mount(&node.0, share)))
+            }));
+        }
+    }
+    problems
+}
+
+fn local_folder(name: &str, statement: String, help: &str) -> Problem {
+    let help = format!("move the local folder away, and keep its files; then {help}");
+    Problem::new(
+        ProblemKind::Differs,
+        Subject::Service(name.to_owned()),
+        Finding::of_service(name, statement, help),
+    )
 }
 
 fn partly_shared<'a>(

@@ -102,6 +102,7 @@ impl<'a> Planner<'a> {
             &self.look_up(images_to_look_up(&document, on_node, newer), on_node, resolve, logins).await;
         let about_images = choose_images(&mut document, on_node, answers, newer);
 
+        share_volumes::forbid_local_folders(&mut document, self.target.node, self.inventory);
         let copies = share_volumes::end_engines_copy(
             &mut document,
             on_node.earlier(),

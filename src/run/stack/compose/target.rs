@@ -30,6 +30,7 @@ use super::work::ProjectWork;
 use crate::run::failure::Failure;
 use crate::run::image;
 use crate::run::nodes::connections::Connections;
+use crate::run::stack::hosts;
 use crate::run::volume::catalog;
 
 /// A project, and the node on which it should run.
@@ -149,6 +150,9 @@ impl Target<'_> {
         input.elsewhere = elsewhere.into_values().flatten().collect();
         input.unsent.clone_from(&local.unsent);
         self.ask_about(&change, &mut input).await?;
+        if !change.new_folders().is_empty() {
+            input.hardware = Box::pin(hosts::hardware(connections, swarm)).await;
+        }
         let decision = change.decide(&input);
         let mut shown = decision.plan().shown.clone();
         let mut transfers = Vec::new();

@@ -10,16 +10,14 @@ use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE};
 use skep_stack::compose::{self, Note};
 use skep_stack::first_copy::FirstCopy;
 use skep_stack::login::Logins;
-use skep_stack::volumes::folder;
 
-use super::{executor, on_node};
+use super::{executor, on_node, shares};
 use crate::run::failure::Failure;
 use crate::run::image;
 use crate::run::image::transfer::Transfer;
 use crate::run::nodes::connections::Connections;
 use crate::run::options::Caller;
 use crate::run::stack::deploy::DeployMode;
-use crate::run::stack::{folders, share_volumes};
 use crate::run::volume::before_update;
 
 /// What an allowed deployment needs.
@@ -51,7 +49,8 @@ impl ProjectWork {
         })
         .await?;
         Box::pin(self.fetch_data(connections, manager)).await?;
-        Box::pin(self.prepare_shares(connections)).await?;
+        let logins = if how.sends_logins { Logins::of_environment() } else { Logins::default() };
+        Box::pin(shares::prepare(connections, change, &self.copies, &logins)).await?;
         // From here on, the data of this node are the real ones.
         if manager.api().members().await?.iter().any(|member| self.is_labelled_elsewhere(member)) {
             self.label(manager, change.rollout().map(|rollout| Note::of(&rollout.wanted))).await?;
@@ -81,19 +80,6 @@ impl ProjectWork {
             ));
         }
         labelled.map(|()| runs)
-    }
-
-    /// Gives the volumes on shares of the new containers their folders, and the files of their images.
-    async fn prepare_shares(&self, connections: Connections<'_>) -> Result<(), Failure> {
-        let is_made = |key: &String| self.change.rollout().is_some_and(|rollout| rollout.made.contains(key));
-        for (_, first) in self.copies.iter().filter(|(key, _)| is_made(key)) {
-            let folder =
-                folder(&first.volume, connections.run.inventory).filter(|it| connections.has_login(&it.node));
-            folders::make(connections, folder.as_slice()).await?;
-            let node = std::slice::from_ref(&self.change.node);
-            share_volumes::copy(connections, first, node, &Logins::of_environment()).await?;
-        }
-        Ok(())
     }
 
     async fn fetch_data(&self, connections: Connections<'_>, manager: &Manager) -> Result<(), Failure> {
