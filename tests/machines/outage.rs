@@ -62,6 +62,8 @@ fn run() {
 fn set_up(bench: &Bench, phone: &Phone) {
     let client = bench.address("n3");
     bench.on("n2", &format!("mkdir -p /export /etc/exports.d; echo '/export {client}(ro,fsid=0,no_subtree_check)' >/etc/exports.d/own.exports"));
+    // Like OpenMediaVault. A plain folder would get the root's `ro`.
+    bench.on("n2", "mkdir -p /srv/docs /export/docs; mount --bind /srv/docs /export/docs");
     bench.give_sleeper(&["n3"]);
     bench.on("n3", "docker tag sleeper localhost/sleeper");
     fs::write(bench.file("web.yml"), STACK).unwrap();

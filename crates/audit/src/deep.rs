@@ -31,17 +31,17 @@ pub fn users(share: &Share, mount: &ShareMount) -> Vec<u32> {
     }
 }
 
-/// The errors among these results. The hosts need no inspection for that.
+/// The errors among these results. The hosts need no inspection for that. A folder that denies a write is only a warning, because
+/// services may write to the folders in it.
 pub fn errors(view: &ClusterView<'_>, deep: &Deep) -> Vec<Finding> {
     let inspection = &Inspection::default();
     let of_node = |(node, host): (&Node, &Host)| {
-        let found = used::of_node(&InspectedHost { inventory: view.inventory, node, host, inspection }, deep);
+        let subject = InspectedHost { inventory: view.inventory, node, host, inspection };
         let name = node.name.clone();
-        let errors = found.into_iter().filter(|finding| finding.severity == Severity::Error);
-        errors.map(move |error| Finding {
-            message: format!("{name}: {}", error.message),
-            ..error.about([name.clone()])
-        })
+        used::of_node(view, &subject, deep).into_iter().map(move |found| found.about([name.clone()]))
     };
-    view.seen().flat_map(of_node).collect()
+    let rated = |error: Finding| {
+        if error.message.contains(used::DENIED) { error.counted_as(Severity::Warning) } else { error }
+    };
+    view.seen().flat_map(of_node).filter(|found| found.severity == Severity::Error).map(rated).collect()
 }

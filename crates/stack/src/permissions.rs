@@ -192,6 +192,12 @@ impl<'i> Refusal<'i> {
         if container.is_database() {
             return format!("no line makes a database safe on a share: {local}");
         }
+        if share.elsewhere.is_none() && !is_on(&effective(&share.options), "rw") {
+            return format!(
+                "the share is read-only: write `rw` in the `options` of `{}`, and run `skep up`",
+                share.name
+            );
+        }
         let Some((uid, gid)) = writer else { return self.help_without_writer() };
         let is_all_one = is_on(&effective(&share.options), "all_squash");
         let is_writer = container.uid() == Some(uid);
@@ -240,7 +246,7 @@ impl<'i> Refusal<'i> {
             );
         }
         format!(
-            "add `all_squash, anonuid=1000, anongid=1000` to the `options` of the share `{}`, write `owner: \"1000:1000\"`, and run `skep up`",
+            "give the share `{}` the `options` `rw, all_squash, anonuid=1000, anongid=1000`, write `owner: \"1000:1000\"`, and run `skep up`",
             share.name
         )
     }

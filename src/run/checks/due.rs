@@ -30,6 +30,9 @@ pub(crate) fn note(flow: &mut Workflow<'_>, check: Check, findings: &[Finding]) 
             let matters = serves || last.iter().any(|finding| finding.nodes.contains(node));
             matters && !flow.fleet.hosts.contains_key(node)
         }
+        Check::Shares => {
+            last.iter().any(|finding| finding.nodes.contains(node)) && !flow.fleet.hosts.contains_key(node)
+        }
     };
     if !findings.is_empty() || !inventory.nodes.iter().any(|node| is_missing(&node.name)) {
         flow.checked.insert(check, findings.to_vec());

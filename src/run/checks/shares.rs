@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use skep_inventory::model::{NodeName, Share};
+use skep_plan::checks::due::Check;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{Finding, Severity};
 use skep_plan::plan::Plan;
 use skep_view::report::{Level, finding};
 
-use super::probes;
+use super::{due, probes};
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::share_trials;
 use crate::run::workflow::Workflow;
@@ -32,14 +33,16 @@ pub(crate) async fn try_missing(connections: Connections<'_>, plan: &mut Plan) {
     }
 }
 
-/// What is wrong with these shares for their clients, by the check of `skep audit --deep`.
+/// What is wrong with these shares for their clients, by the check of `skep audit --deep`. After a failure, all shares are used
+/// until it passes.
 pub(crate) async fn use_changed(flow: &mut Workflow<'_>, changed: &BTreeSet<String>) -> Vec<Finding> {
-    if changed.is_empty() || !flow.is_well() {
+    let has_failed = Check::Shares.is_due(&flow.view());
+    if (changed.is_empty() && !has_failed) || !flow.is_well() {
         return Vec::new();
     }
     flow.look_again().await;
     let view = flow.view();
-    let is_due = |_: &NodeName, share: &Share| changed.contains(&share.name);
+    let is_due = |_: &NodeName, share: &Share| has_failed || changed.contains(&share.name);
     let mut used = Default::default();
     for _ in 0..TRIES {
         used = probes::shares::drive(&view, &flow.fleet.sessions, flow.run.id(), &is_due).await;
@@ -49,8 +52,14 @@ pub(crate) async fn use_changed(flow: &mut Workflow<'_>, changed: &BTreeSet<Stri
     }
     // No client has a share without `mount`, so each tries to mount it.
     let has_no_mount = |node: &NodeName, _: &_, share: &Share| share.mount.is_none() && is_due(node, share);
-    for warning in share_trials::of_missing_shares(flow.connections(), &Plan::default(), has_no_mount).await {
-        flow.run.note(&finding(Level::Warning, &warning, flow.run.common.printer().stderr()));
+    let unmounted = share_trials::of_missing_shares(flow.connections(), &Plan::default(), has_no_mount).await;
+    let (mut errors, warnings): (Vec<_>, Vec<_>) = skep_audit::deep::errors(&view, &used)
+        .into_iter()
+        .partition(|found| found.severity == Severity::Error);
+    for warning in unmounted.iter().chain(&warnings) {
+        flow.run.note(&finding(Level::Warning, warning, flow.run.common.printer().stderr()));
     }
-    skep_audit::deep::errors(&view, &used)
+    due::note(flow, Check::Shares, &errors);
+    errors.retain(|error| due::fails_run(&flow.run, error));
+    errors
 }

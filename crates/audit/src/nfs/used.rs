@@ -4,10 +4,15 @@ use skep_agent::resource::exports::options::{effective, is_on};
 use skep_agent::wire::exercise::{Exercised, Step};
 use skep_base::words::list;
 use skep_inventory::model::{Share, ShareMount};
+use skep_plan::checks::due;
+use skep_plan::cluster::{ClusterView, Host, Severity};
 
 use super::super::deep::users;
 use super::SKEP_UP;
 use crate::{Check, CheckInput, Deep, Family, Finding, InspectedHost};
+
+/// A part of the error for EACCES, in upper and in lower case.
+pub(crate) const DENIED: &str = "ermission denied";
 
 pub(crate) const USED: Check = Check {
     id: "nfs-used",
@@ -19,21 +24,31 @@ pub(crate) const USED: Check = Check {
         `anonuid` and `anongid`. Read-only shares are only read. Any failure is an error, because a \
         container would fail, too. So is a file whose owner is not the one in the inventory. If only root \
         cannot write, because the server maps root to another user, that is a note. Each try ends after half \
-        a minute. If an audit is interrupted, the next one after an hour removes its files.",
+        a minute. If an audit is interrupted, the next one after an hour removes its files. Without \
+        `--deep`, it reports what the same check has found after `skep up` changed a share.",
     examine,
 };
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let Some(deep) = case.deep else { return Vec::new() };
-    case.each(|subject| of_node(subject, deep))
+    let Some(deep) = case.deep else { return of_last_run(case.view) };
+    case.each(|subject| of_node(case.view, subject, deep))
+}
+
+/// What the same check has found after `skep up` changed a share.
+fn of_last_run(view: &ClusterView<'_>) -> Vec<Finding> {
+    let as_past = |found: Finding| {
+        let message = format!("at skep's last try, {}", found.message);
+        Finding { message, ..found }.seen(due::Check::Shares.label(), "is set")
+    };
+    due::Check::Shares.last_findings(view).into_iter().map(as_past).collect()
 }
 
 /// A finding for each share that a node has used.
-pub(crate) fn of_node(subject: &InspectedHost<'_>, deep: &Deep) -> Vec<Finding> {
+pub(crate) fn of_node(view: &ClusterView<'_>, subject: &InspectedHost<'_>, deep: &Deep) -> Vec<Finding> {
     let one = |(share, mount): (&Share, &ShareMount)| {
         let at = mount.at.display();
         Some(match deep.get(&(subject.node.name.clone(), mount.at.clone()))? {
-            Ok(used) => judge(subject, share, mount, used),
+            Ok(used) => with_outer_export(judge(subject, share, mount, used), share, view),
             Err(why) => {
                 let remedy = match share.elsewhere {
                     Some(_) => format!("check that {} is on, and serves NFS", share.server),
@@ -46,6 +61,24 @@ pub(crate) fn of_node(subject: &InspectedHost<'_>, deep: &Deep) -> Vec<Finding> 
         })
     };
     subject.mounting().filter_map(one).collect()
+}
+
+/// The kernel gives a folder the options of the export around it, unless the folder is a mount point.
+fn with_outer_export(mut finding: Finding, share: &Share, view: &ClusterView<'_>) -> Finding {
+    let served =
+        view.hosts.get(&share.server).and_then(Host::exports).into_iter().flat_map(|now| &now.served);
+    let mut outer = served.map(|entry| &entry.path).filter(|path| **path != share.path);
+    let outer = outer.find(|path| share.path.starts_with(path));
+    if let Some(outer) = outer.filter(|_| finding.severity == Severity::Error) {
+        let (path, outer) = (share.path.display(), outer.display());
+        let help = format!(
+            "unless {path} is a mount point on {}, the options of the export {outer} apply to it: give that one the same options, \
+             or share a folder outside it",
+            share.server
+        );
+        finding.remedy.insert(0, help);
+    }
+    finding
 }
 
 /// The first problem, or that the share works.
@@ -90,7 +123,7 @@ fn failed(
             format!("if services fail there, see the NFS permissions of {} on the NAS", share.path.display());
         return Some(Finding::warning(format!("root cannot {name} in {at}: {trouble}")).remedy(help));
     }
-    if ["read", "write"].contains(&name.as_str()) && squashed && trouble.contains("ermission denied") {
+    if ["read", "write"].contains(&name.as_str()) && squashed && trouble.contains(DENIED) {
         let message = format!("root cannot {name} in {at}: the server maps root to another user");
         return Some(Finding::note(message).remedy(format!(
             "in {}: `options: [rw, all_squash, anonuid=…, anongid=…]` lets all write as one user; then `{SKEP_UP}`",

@@ -19,6 +19,8 @@ pub enum Check {
     Logins,
     /// The user's computer reaches the page.
     Page,
+    /// The clients of the shares can write to them.
+    Shares,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -28,7 +30,7 @@ struct Stored {
 }
 
 impl Check {
-    const ALL: [Self; 4] = [Self::Ports, Self::Overlay, Self::Logins, Self::Page];
+    const ALL: [Self; 5] = [Self::Ports, Self::Overlay, Self::Logins, Self::Page, Self::Shares];
 
     /// The key of its label.
     pub fn label(self) -> &'static str {
@@ -37,6 +39,7 @@ impl Check {
             Self::Overlay => "skep.due.overlay",
             Self::Logins => "skep.due.logins",
             Self::Page => "skep.due.page",
+            Self::Shares => "skep.due.shares",
         }
     }
 

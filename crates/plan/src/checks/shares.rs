@@ -20,7 +20,7 @@ pub struct ShareState {
     pub source: String,
     /// The services and containers that hang on it.
     pub hanging: BTreeSet<String>,
-    /// The services and containers that have a mount of it which its server no longer knows.
+    /// The services and containers that have a mount of it which its server no longer knows, or denies.
     stale: BTreeSet<String>,
     /// Whether the node that should serve it does not, or not to all of its clients.
     is_stopped: bool,
@@ -161,9 +161,12 @@ impl ShareState {
         if self.is_available() {
             let users = list(&Vec::from_iter(&self.stale));
             let message =
-                format!("the server no longer knows {}, so {users} can use no file there", self.source);
-            let help = "if the share has changed, run `skep up` and deploy these stacks again; otherwise run \
-                `skep stack stop` and `skep stack start` for them";
+                format!("the server refuses the mount of {}, so {users} can use no file there", self.source);
+            let cause = match self.server(view) {
+                Some(_) => "if the share has changed, run `skep up` and deploy these stacks again",
+                None => "if the NAS no longer lets their nodes in, correct its NFS permissions",
+            };
+            let help = format!("{cause}; otherwise run `skep stack stop` and `skep stack start` for them");
             return Some(Finding::error(message).remedy(help));
         }
         let server = self.server(view);
@@ -274,6 +277,9 @@ mod tests {
     fn a_stale_mount_of_a_service_is_an_error() {
         let Finding { severity, message, .. } = finding(Answer::Serves(vec![4]), &["web_db"]).unwrap();
         assert_eq!(severity, Severity::Error);
-        assert_eq!(message, "the server no longer knows 10.9.9.9:/data, so web_db can use no file there");
+        assert_eq!(
+            message,
+            "the server refuses the mount of 10.9.9.9:/data, so web_db can use no file there"
+        );
     }
 }

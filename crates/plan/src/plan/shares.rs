@@ -192,6 +192,7 @@ fn left_behind(inventory: &Inventory, node: &Node, name: &str, path: &PathBuf) -
         }
         // Its files follow it to another server.
         Some(_) => return None,
+        None if sharing::served(inventory, from).any(|share| share.path.starts_with(path)) => return None,
         None => {
             let message = format!("{from} no longer shares {old}; its files stay there");
             (message, "remove them yourself if nobody needs them".to_owned(), vec![from.clone()])

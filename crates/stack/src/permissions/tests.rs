@@ -77,7 +77,8 @@ fn the_line_follows_from_the_start_script() {
 fn other_servers_have_other_fixes() {
     for (share, words) in [
         (of_node("owner: '500:500'"), "squashes root to 65534:65534; write `user: \"500:500\"`"),
-        (of_node("options: [rw]"), "add `all_squash, anonuid=1000, anongid=1000`"),
+        (of_node("options: [rw]"), "`rw, all_squash, anonuid=1000, anongid=1000`"),
+        (of_node("options: [all_squash]"), "write `rw` in the `options`"),
         ("from: 'nas:/s'".to_owned(), "the folder belongs to 1024:100; write `user: \"1024:100\"`"),
     ] {
         let said = explained(&share, WRITE, container("", None, "")).unwrap();

@@ -151,7 +151,7 @@ fn containers_on_shares() {
         ["error: the container 3f4e8a9b0c1d (nginx) started before /mnt/shared was mounted, and uses the \
              directory below it as /data"]
     );
-    assert_eq!(remedies(&early, &CONTAINERS), ["docker restart 3f4e8a9b0c1d"]);
+    assert!(remedies(&early, &CONTAINERS)[0].starts_with("docker restart 3f4e8a9b0c1d   # hides what"));
     let without =
         nfs(nfs(healthy(), "n2", |nfs| nfs.bound = vec![bound(None)]), "n2", |nfs| nfs.mounts.clear());
     assert_eq!(

@@ -51,7 +51,9 @@ impl Lasting {
                 "for the distribution's engine, write `source: distro`, and run `skep up --replace-engine`"
                     .into()
             }
-            Self::Share(_) => "delete it yourself once you no longer need them".into(),
+            Self::Share(_) => {
+                "other shares and services may have files there; delete only those that you know".into()
+            }
             Self::Disk(at) => format!(
                 "once nothing has data there, run `sudo systemctl disable --now {}` on the node, and remove that unit from \
                  /etc/systemd/system, or its line from /etc/fstab",

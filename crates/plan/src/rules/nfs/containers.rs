@@ -43,7 +43,10 @@ fn below(subject: &InspectedHost<'_>, bound: &Bound) -> Finding {
     let finding = Finding::error(message)
         .seen(format!("/proc/{pid}/mountinfo"), format!("{from} of the host's own disc at {}", at.display()));
     finding.remedies((!mounted).then_some(SKEP_UP)).remedy(match container {
-        Some(id) => format!("docker restart {id}"),
+        Some(id) => format!(
+            "docker restart {id}   # hides what it has written to {}; `docker cp` saves that first",
+            at.display()
+        ),
         None => format!("restart the service of the process: `systemctl status {pid}` shows it"),
     })
 }
