@@ -24,13 +24,18 @@ pub(super) fn find(table: &[Row], declared: &[Declared]) -> Vec<NetworkMount> {
             let line = declared.iter().find(|line| line.at == row.at && is_share(&line.fstype));
             return line.map(|line| line.source.clone());
         }
-        (is_share(&row.info.fstype) && !row.at.ends_with("_data")).then(|| with_server(&row.info))
+        (is_share(&row.info.fstype) && !is_of_volume(row)).then(|| with_server(&row.info))
     };
     let mounts =
         table.iter().filter_map(|row| Some(NetworkMount { source: source_of(row)?, at: row.at.clone() }));
     let mut mounts = Vec::from_iter(mounts);
     mounts.dedup();
     mounts
+}
+
+/// Whether Docker has made a mount for a volume.
+pub(super) fn is_of_volume(row: &Row) -> bool {
+    row.at.ends_with("_data")
 }
 
 /// A mount has the source of a volume, without a server, if that has mounted the same folder first.

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use skep_agent::facts::inspection::nfs::kept::Kept;
 use skep_agent::facts::inspection::nfs::rpc::{Answer, Server};
 use skep_agent::resource::exports::served::same_client;
 use skep_agent::resource::mount::setting;
@@ -22,6 +21,8 @@ pub struct ShareState {
     pub hanging: BTreeSet<String>,
     /// The services and containers that have a mount of it which its server no longer knows, or denies.
     stale: BTreeSet<String>,
+    /// The services and containers that started before it was mounted, and so use their node's own disk.
+    local: BTreeSet<String>,
     /// Whether the node that should serve it does not, or not to all of its clients.
     is_stopped: bool,
     /// The nodes that get no answer from its server.
@@ -118,12 +119,17 @@ impl States {
             } else {
                 source.clone()
             });
+            let early = nfs.bound.iter().filter(|bound| bound.point == mount.at);
+            let early = early.filter_map(|bound| bound.container.as_ref());
+            state.local.extend(early.map(|id| format!("{} on {node}", name_of(id, id, host))));
             let users = nfs.kept.iter().filter(|user| user.from == mount.at);
             if matches!(answer, Answer::Serves(_)) {
-                state.stale.extend(users.filter(|user| user.gone).map(|user| name_of(user, host)));
+                state
+                    .stale
+                    .extend(users.filter(|user| user.gone).map(|user| name_of(&user.id, &user.name, host)));
             } else {
                 state.unanswered.insert(node.clone());
-                state.hanging.extend(users.map(|user| name_of(user, host)));
+                state.hanging.extend(users.map(|user| name_of(&user.id, &user.name, host)));
             }
         }
     }
@@ -136,17 +142,16 @@ fn source(inventory: &Inventory, share: &Share) -> String {
     }
 }
 
-/// The name under which the status lists a container.
-fn name_of(container: &Kept, host: &Host) -> String {
-    let of_project =
-        host.facts.surroundings.projects.containers.iter().find(|own| own.id.starts_with(&container.id));
-    of_project.map_or_else(|| container.name.clone(), |own| format!("{}_{}", own.project, own.service))
+/// The name under which the status lists a container: that of its project's service, or else `name`.
+fn name_of(id: &str, name: &str, host: &Host) -> String {
+    let of_project = host.facts.surroundings.projects.containers.iter().find(|own| own.id.starts_with(id));
+    of_project.map_or_else(|| name.to_owned(), |own| format!("{}_{}", own.project, own.service))
 }
 
 impl ShareState {
     /// Whether all that use it get answers.
     pub fn works(&self) -> bool {
-        self.is_available() && self.stale.is_empty()
+        self.is_available() && self.stale.is_empty() && self.local.is_empty()
     }
 
     fn is_available(&self) -> bool {
@@ -157,6 +162,13 @@ impl ShareState {
     pub fn finding(&self, view: &ClusterView<'_>) -> Option<Finding> {
         if self.works() {
             return None;
+        }
+        if self.is_available() && !self.local.is_empty() {
+            let users = list(&Vec::from_iter(&self.local));
+            let message =
+                format!("{users} started before {} was mounted, and got a local folder instead", self.source);
+            let help = "save the files of that folder with `docker cp`, because a restart hides them; then restart the container";
+            return Some(Finding::error(message).remedy(help));
         }
         if self.is_available() {
             let users = list(&Vec::from_iter(&self.stale));
@@ -214,6 +226,8 @@ impl ShareState {
 #[cfg(test)]
 mod tests {
     use skep_agent::facts::inspection::Nfs;
+    use skep_agent::facts::inspection::nfs::bound::Bound;
+    use skep_agent::facts::inspection::nfs::kept::Kept;
     use skep_agent::host::mounts::rows;
 
     use super::*;
@@ -280,6 +294,32 @@ mod tests {
         assert_eq!(
             message,
             "the server refuses the mount of 10.9.9.9:/data, so web_db can use no file there"
+        );
+    }
+
+    #[test]
+    fn a_container_with_the_folder_below_a_mount_is_an_error() {
+        let container = Some("3f4e".to_owned());
+        let bound = Bound {
+            point: "/mnt".into(),
+            from: "/mnt".into(),
+            at: "/a".into(),
+            pid: 9,
+            name: "sh".into(),
+            container,
+        };
+        let mut world = World::new("home").manager("n1");
+        world.facts_mut("n1").shares = Some(Box::new(Nfs {
+            mounts: rows("9 1 0:50 / /mnt rw - nfs4 nas:/data rw,proto=tcp,addr=10.9.9.9\n").collect(),
+            answers: [(Server::at("10.9.9.9", 2049), Answer::Serves(vec![4]))].into(),
+            bound: vec![bound],
+            ..Nfs::default()
+        }));
+        let Finding { severity, message, .. } = states(&world.view())[0].finding(&world.view()).unwrap();
+        assert_eq!(severity, Severity::Error);
+        assert_eq!(
+            message,
+            "3f4e on n1 started before nas:/data was mounted, and got a local folder instead"
         );
     }
 }

@@ -1,5 +1,5 @@
 //! What a status needs to know of NFS: whether the servers answer, which containers wait for one that does not, and which have a
-//! mount that its server refuses.
+//! mount that its server refuses, or the directory below a mount.
 
 use std::path::Path;
 
@@ -7,13 +7,14 @@ use skep_docker::ContainerFile;
 
 use super::kept::Kept;
 use super::rpc::{self, Answer, Server};
-use super::{Nfs, docker, is_nfs};
+use super::{Nfs, bound, docker, is_nfs};
+use crate::facts::network_mounts::is_of_volume;
 use crate::facts::read::mount_table;
 use crate::host::Host;
 use crate::host::mounts::Row;
 use crate::resource::mount::stale::are_refused;
 
-/// Fills `mounts`, `answers` and `kept`, in which the users of a refused mount are `gone`. None if the host has no NFS mount.
+/// Fills `mounts`, `answers`, `bound` and `kept`, in which the users of a refused mount are `gone`. None if the host has no NFS mount.
 pub(in crate::facts) fn read(host: &Host) -> Option<Nfs> {
     let table = mount_table(host, "self");
     let mounts = Vec::from_iter(table.iter().filter(|row| is_nfs(&row.info.fstype)).cloned());
@@ -30,7 +31,9 @@ pub(in crate::facts) fn read(host: &Host) -> Option<Nfs> {
         mounts.iter().zip(are_refused).filter_map(|(row, is_refused)| is_refused.then_some(row)),
     );
     kept.extend(users(host, &table, &refused).into_iter().map(|user| Kept { gone: true, ..user }));
-    Some(Nfs { mounts, answers, kept, ..Nfs::default() })
+    let points = mounts.iter().filter(|row| !is_of_volume(row)).map(|row| row.at.clone());
+    let bound = bound::read(host, &Vec::from_iter(points), &table);
+    Some(Nfs { mounts, answers, kept, bound, ..Nfs::default() })
 }
 
 /// The running containers that have one of these mounts, as a volume, as a bind, or below a bind.
