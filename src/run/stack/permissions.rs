@@ -18,10 +18,8 @@ pub(crate) fn failed_container<'s>(
     let specs = [Some(service.spec()), service.previous()];
     specs.into_iter().flatten().find(|spec| has_share(spec, inventory))?;
     let has_failed = |task: &&Task| task.state() == TaskState::Failed && task.container_id().is_some();
-    // After a rollback and between the runs of a job, the failed task has another template than its service.
-    let has_other_template = service.rollback().is_some() || service.spec().is_scheduled();
     let is_of_last_change =
-        |task: &&Task| has_other_template || task.template().is_same(service.spec().template());
+        |task: &&Task| service.rollback().is_some() || task.template().is_same(service.spec().template());
     let task = swarm
         .tasks_of(service)
         .filter(has_failed)

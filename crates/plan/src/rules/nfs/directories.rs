@@ -97,7 +97,7 @@ fn well_placed<'a>(subject: &'a InspectedHost<'_>) -> impl Iterator<Item = &'a S
     subject.serves().filter(|share| misplaced_share(subject, share).is_none())
 }
 
-/// Whether the system or logins may depend on who owns the files below a directory.
+/// Whether the system, logins or other shares may depend on who owns the files below a directory.
 fn needs_its_owners(subject: &InspectedHost<'_>, path: &Path) -> bool {
     const OF_PROGRAMS: [&str; 8] =
         ["/boot", "/etc", "/root", "/run", "/usr", "/var/lib", "/var/log", "/var/spool"];
@@ -105,6 +105,7 @@ fn needs_its_owners(subject: &InspectedHost<'_>, path: &Path) -> bool {
         || path.ends_with(".ssh")
         || path == Path::new("/home")
         || subject.nfs().homes.keys().any(|home| home.starts_with(path))
+        || subject.serves().any(|inner| inner.path != path && inner.path.starts_with(path))
 }
 
 fn files_of_others(subject: &InspectedHost<'_>, share: &Share) -> Option<Finding> {
