@@ -172,7 +172,8 @@ fn has_bound_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
 
 /// Compose would make a local folder in the place of a share that other nodes have. None if there is no such share.
 fn help_with_share(folder: &str, node: &NodeName, input: &ProjectInput<'_>) -> Option<String> {
-    if let Some(share) = mounted_elsewhere(folder.as_ref(), node, input.inventory) {
+    if let Some(share) = mounted_elsewhere(folder.as_ref(), node, input.hardware.get(node)?, input.inventory)
+    {
         return Some(help_with_mount(&node.0, &share.name));
     }
     // `skep up` mounts it before it deploys.

@@ -76,8 +76,17 @@ impl<'a> PartlyShared<'a> {
     }
 }
 
-/// The share of the inventory at whose mount point a path is, if that is not mounted on this node, nor served by it.
-pub fn mounted_elsewhere<'i>(path: &Path, node: &NodeName, inventory: &'i Inventory) -> Option<&'i Share> {
+/// The share of the inventory at whose mount point a path is. None if this node serves it, should mount it, or has a mount of
+/// its own there.
+pub fn mounted_elsewhere<'i>(
+    path: &Path,
+    node: &NodeName,
+    hardware: &Hardware,
+    inventory: &'i Inventory,
+) -> Option<&'i Share> {
+    if hardware.shares.iter().any(|own| path.starts_with(&own.at)) {
+        return None;
+    }
     let has_path = |share: &&Share| share.mount.as_ref().is_some_and(|mount| path.starts_with(&mount.at));
     let mut shares = inventory.shares.iter().filter(has_path);
     let is_on_node =
@@ -132,5 +141,20 @@ mod tests {
         for source in ["192.168.2.1:/m", "n1.lan:/m", "//n1/m"] {
             assert_eq!(help(source, "/mnt/media"), None, "{source}");
         }
+    }
+
+    #[test]
+    fn a_mount_that_was_made_by_hand_counts() {
+        let text = "nodes: {n1: {address: 10.0.0.1, role: manager}, n2: {address: 10.0.0.2, role: worker}}\n\
+            shares: {m: {from: 'nas:/m', mount: {at: /mnt/m, on: [n2]}}}";
+        let path = Path::new("c.yml");
+        let inventory =
+            skep_inventory::read(path, text, &skep_inventory::Surroundings::of(path)).unwrap().inventory;
+        let lacks = |node: &str, hardware: &Hardware| {
+            mounted_elsewhere("/mnt/m/a".as_ref(), &node.into(), hardware, &inventory).is_some()
+        };
+        let mount = NetworkMount { at: "/mnt/m".into(), source: "nas:/m".to_owned() };
+        assert!(lacks("n1", &Hardware::default()) && !lacks("n2", &Hardware::default()));
+        assert!(!lacks("n1", &Hardware { shares: vec![mount], ..Hardware::default() }));
     }
 }

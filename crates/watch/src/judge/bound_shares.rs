@@ -37,9 +37,10 @@ pub(super) fn add(problems: &mut Vec<Problem>, view: &ClusterView<'_>, swarm: &S
 pub(super) fn of_projects(view: &ClusterView<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (node, host) in view.hosts {
+        let hardware = &host.facts.surroundings.hardware;
         for note in Note::on_host(host) {
             problems.extend(note.storage.iter().find_map(|path| {
-                let share = &mounted_elsewhere(path.as_ref(), node, view.inventory)?.name;
+                let share = &mounted_elsewhere(path.as_ref(), node, hardware, view.inventory)?.name;
                 let statement =
                     format!("it binds a local {path} on {node}, in the place of the share `{share}`");
                 Some(local_folder(&note.name, statement, &help_with_mount(&node.0, share)))
