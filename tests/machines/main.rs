@@ -23,6 +23,7 @@ mod phone;
 #[expect(dead_code, reason = "what the tests on lab nodes need besides")]
 #[path = "../lab/registry.rs"]
 mod registry;
+mod shared_project;
 mod squash;
 #[expect(dead_code, reason = "what the tests on lab nodes need besides")]
 #[path = "../lab/support.rs"]
@@ -50,6 +51,7 @@ fn main() -> ExitCode {
             nfs::trials(),
             squash::trials(),
             nas::trials(),
+            shared_project::trials(),
             outage::trials(),
             card::trials(),
             lost::trials(),
