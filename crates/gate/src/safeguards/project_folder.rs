@@ -170,7 +170,7 @@ fn has_bound_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
     }
 }
 
-/// Compose would make a local folder in the place of a share that other nodes have. None if there is no such share.
+/// Compose would make a local folder in the place of a share that other nodes have. Returns None otherwise.
 fn help_with_share(folder: &str, node: &NodeName, input: &ProjectInput<'_>) -> Option<String> {
     if let Some(share) = mounted_elsewhere(folder.as_ref(), node, input.hardware.get(node)?, input.inventory)
     {
