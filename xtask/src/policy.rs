@@ -50,6 +50,8 @@ fn packages() -> Result<BTreeSet<Package>> {
 /// Reads a line such as `name v1.2.3 (source)|MIT`. None for the empty lines between members of the workspace.
 fn package(line: &str) -> Option<Package> {
     let (package, licence) = line.split_once('|')?;
+    // Cargo marks where it leaves a cycle, which dependencies of tests may form.
+    let licence = licence.strip_suffix(" (*)").unwrap_or(licence);
     let id: Vec<&str> = package.split(' ').take(2).collect();
     Some(Package { id: id.join(" "), licence: licence.to_owned() })
 }
@@ -121,6 +123,7 @@ mod tests {
             Some(of("serde v1.0.229", "MIT OR Apache-2.0"))
         );
         assert_eq!(package("skep v0.1.0 (/src/skep)|MIT"), Some(of("skep v0.1.0", "MIT")));
+        assert_eq!(package("skep v0.1.0 (/src/skep)|MIT (*)"), Some(of("skep v0.1.0", "MIT")));
         assert_eq!(package("libc v0.2.1|"), Some(of("libc v0.2.1", "")));
         assert_eq!(package(""), None);
     }
