@@ -104,17 +104,18 @@ fn a_container_that_was_too_early_is_named(bench: &Bench) {
 /// The client mounts the share through a read-only export around it.
 fn a_failed_write_is_remembered(bench: &Bench) {
     const CAUSE: &str = "the options of the export /srv apply to it";
-    let export_outer = |mode: &str| {
-        let line =
-            format!("/srv {}({mode},{},no_subtree_check)", bench.lab().subnet(), SQUASH.replace(' ', ""));
-        bench.on(SERVER, &format!("echo '{line}' >/etc/exports.d/own.exports; exportfs -ra"));
-    };
-    bench.on(CLIENT, "docker stop home-app-1; systemctl stop mnt-shared.mount");
-    export_outer("ro");
+    const FSTAB: &str = "/srv/shared /srv/shared none bind";
+    const MOUNT: &str = "mount /srv/shared && exportfs -f";
+    const UNMOUNT: &str = "docker stop home-app-1; systemctl stop mnt-shared.mount";
+    let outer = format!("/srv {}(ro,{},no_subtree_check)", bench.lab().subnet(), SQUASH.replace(' ', ""));
+    bench.on(CLIENT, UNMOUNT);
+    bench.on(SERVER, &format!("echo '{outer}' >/etc/exports.d/own.exports; exportfs -ra"));
     up(bench, CLIENT).exits(1).says(CAUSE);
     bench.skep(&["status"]).exits(1).prints(CAUSE);
-    up(bench, CLIENT).exits(1).says(CAUSE);
-    export_outer("rw");
+    up(bench, CLIENT).exits(1).says(CAUSE).says(FSTAB).says(MOUNT);
+    bench.on(SERVER, &format!("echo '{FSTAB}' >>/etc/fstab; {MOUNT}"));
+    // As a reboot does.
+    bench.on(CLIENT, UNMOUNT);
     up(bench, CLIENT).exits(0);
     bench.skep(&["status"]).exits(0);
 }

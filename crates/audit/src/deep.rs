@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use skep_agent::facts::Inspection;
 use skep_agent::resource::exports::options::{effective, is_on};
 use skep_agent::wire::exercise::Exercised;
-use skep_inventory::model::{Node, NodeName, Share, ShareMount};
-use skep_plan::cluster::{ClusterView, Finding, Host, Severity};
+use skep_inventory::model::{NodeName, Share, ShareMount};
+use skep_plan::cluster::{ClusterView, Finding, Severity};
 use skep_plan::rules::InspectedHost;
 
-use crate::nfs::used;
+use crate::nfs::used::{self, Obstacle, Outcome};
 
 /// ID of a user that exists on no host, so that its files belong to no other user. Agents also write as this user if the
 /// server maps all users to one (`all_squash`).
@@ -31,17 +31,20 @@ pub fn users(share: &Share, mount: &ShareMount) -> Vec<u32> {
     }
 }
 
-/// The errors among these results. The hosts need no inspection for that. A folder that denies a write is only a warning, because
-/// services may write to the folders in it.
-pub fn errors(view: &ClusterView<'_>, deep: &Deep) -> Vec<Finding> {
+/// What keeps users from the shares, by these results. The hosts need no inspection for that. A folder that denies a write is
+/// only a warning, because services may write to the folders in it.
+pub fn failures(view: &ClusterView<'_>, deep: &Deep) -> Vec<Finding> {
     let inspection = &Inspection::default();
-    let of_node = |(node, host): (&Node, &Host)| {
+    let mut failures = Vec::new();
+    for (node, host) in view.seen() {
         let subject = InspectedHost { inventory: view.inventory, node, host, inspection };
-        let name = node.name.clone();
-        used::of_node(view, &subject, deep).into_iter().map(move |found| found.about([name.clone()]))
-    };
-    let rated = |error: Finding| {
-        if error.message.contains(used::DENIED) { error.counted_as(Severity::Warning) } else { error }
-    };
-    view.seen().flat_map(of_node).filter(|found| found.severity == Severity::Error).map(rated).collect()
+        for Outcome { finding, obstacle } in used::of_node(view, &subject, deep) {
+            if finding.severity == Severity::Error {
+                let severity =
+                    if obstacle == Some(Obstacle::Denied) { Severity::Warning } else { Severity::Error };
+                failures.push(finding.about([node.name.clone()]).counted_as(severity));
+            }
+        }
+    }
+    failures
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use skep_audit::Deep;
 use skep_inventory::model::{NodeName, Share};
+use skep_inventory::sharing::mounts;
 use skep_plan::checks::due::Check;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{Finding, Severity};
@@ -43,7 +45,7 @@ pub(crate) async fn use_changed(flow: &mut Workflow<'_>, changed: &BTreeSet<Stri
     flow.look_again().await;
     let view = flow.view();
     let is_due = |_: &NodeName, share: &Share| has_failed || changed.contains(&share.name);
-    let mut used = Default::default();
+    let mut used = Deep::new();
     for _ in 0..TRIES {
         used = probes::shares::drive(&view, &flow.fleet.sessions, flow.run.id(), &is_due).await;
         if used.values().all(Result::is_ok) || flow.run.stop.is_asked() {
@@ -53,13 +55,22 @@ pub(crate) async fn use_changed(flow: &mut Workflow<'_>, changed: &BTreeSet<Stri
     // No client has a share without `mount`, so each tries to mount it.
     let has_no_mount = |node: &NodeName, _: &_, share: &Share| share.mount.is_none() && is_due(node, share);
     let unmounted = share_trials::of_missing_shares(flow.connections(), &Plan::default(), has_no_mount).await;
-    let (mut errors, warnings): (Vec<_>, Vec<_>) = skep_audit::deep::errors(&view, &used)
+    let (mut errors, warnings): (Vec<_>, Vec<_>) = skep_audit::deep::failures(&view, &used)
         .into_iter()
         .partition(|found| found.severity == Severity::Error);
+    // Only a write can show that a failure has ended.
+    let lacks_a_try = |node: &NodeName| {
+        let mut own = mounts(view.inventory, node).filter(|(share, _)| !share.is_smb());
+        own.any(|(_, mount)| !used.contains_key(&(node.clone(), mount.at.clone())))
+    };
+    let last = Check::Shares.last_findings(&view);
+    let has_result = !errors.is_empty() || !last.iter().flat_map(|failure| &failure.nodes).any(lacks_a_try);
     for warning in unmounted.iter().chain(&warnings) {
         flow.run.note(&finding(Level::Warning, warning, flow.run.common.printer().stderr()));
     }
-    due::note(flow, Check::Shares, &errors);
+    if has_result {
+        due::note(flow, Check::Shares, &errors);
+    }
     errors.retain(|error| due::fails_run(&flow.run, error));
     errors
 }

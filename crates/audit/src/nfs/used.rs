@@ -2,7 +2,7 @@
 
 use skep_agent::resource::exports::options::{effective, is_on};
 use skep_agent::wire::exercise::{Exercised, Step};
-use skep_base::words::list;
+use skep_base::words::{list, typed_word};
 use skep_inventory::model::{Share, ShareMount};
 use skep_plan::checks::due;
 use skep_plan::cluster::{ClusterView, Host, Severity};
@@ -11,8 +11,30 @@ use super::super::deep::users;
 use super::SKEP_UP;
 use crate::{Check, CheckInput, Deep, Family, Finding, InspectedHost};
 
-/// A part of the error for EACCES, in upper and in lower case.
-pub(crate) const DENIED: &str = "ermission denied";
+/// Why a step has failed, as far as the words of the node's system show it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    Denied,
+    ReadOnly,
+    Full,
+    Other,
+}
+
+impl Obstacle {
+    fn of(trouble: &str) -> Self {
+        let known =
+            [("permission denied", Self::Denied), ("read-only", Self::ReadOnly), ("no space", Self::Full)];
+        let trouble = trouble.to_lowercase();
+        known.into_iter().find(|(words, _)| trouble.contains(words)).map_or(Self::Other, |(_, it)| it)
+    }
+}
+
+/// How the use of one share on one node has ended.
+pub(crate) struct Outcome {
+    pub(crate) finding: Finding,
+    /// None if no step has failed.
+    pub(crate) obstacle: Option<Obstacle>,
+}
 
 pub(crate) const USED: Check = Check {
     id: "nfs-used",
@@ -31,67 +53,77 @@ pub(crate) const USED: Check = Check {
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(deep) = case.deep else { return of_last_run(case.view) };
-    case.each(|subject| of_node(case.view, subject, deep))
+    case.each(|subject| {
+        of_node(case.view, subject, deep).into_iter().map(|outcome| outcome.finding).collect()
+    })
 }
 
 /// What the same check has found after `skep up` changed a share.
 fn of_last_run(view: &ClusterView<'_>) -> Vec<Finding> {
-    let as_past = |found: Finding| {
-        let message = format!("at skep's last try, {}", found.message);
-        Finding { message, ..found }.seen(due::Check::Shares.label(), "is set")
-    };
-    due::Check::Shares.last_findings(view).into_iter().map(as_past).collect()
+    let check = due::Check::Shares;
+    check.past_findings(view).map(|found| found.seen(check.label(), "is set")).collect()
 }
 
-/// A finding for each share that a node has used.
-pub(crate) fn of_node(view: &ClusterView<'_>, subject: &InspectedHost<'_>, deep: &Deep) -> Vec<Finding> {
+/// The outcome of each share that a node has used.
+pub(crate) fn of_node(view: &ClusterView<'_>, subject: &InspectedHost<'_>, deep: &Deep) -> Vec<Outcome> {
     let one = |(share, mount): (&Share, &ShareMount)| {
-        let at = mount.at.display();
-        Some(match deep.get(&(subject.node.name.clone(), mount.at.clone()))? {
-            Ok(used) => with_outer_export(judge(subject, share, mount, used), share, view),
-            Err(why) => {
-                let remedy = match share.elsewhere {
-                    Some(_) => format!("check that {} is on, and serves NFS", share.server),
-                    None => format!("systemctl status nfs-server   # on {}", share.server),
-                };
-                Finding::error(format!("{at} could not be used: {why}"))
-                    .seen(at.to_string(), why)
-                    .remedy(remedy)
-            }
-        })
+        let mut outcome = match deep.get(&(subject.node.name.clone(), mount.at.clone()))? {
+            Ok(used) => judge(subject, share, mount, used),
+            Err(why) => unused(share, mount, why),
+        };
+        let may_be_an_option = !matches!(outcome.obstacle, Some(Obstacle::Full | Obstacle::Other));
+        if outcome.finding.severity == Severity::Error && may_be_an_option {
+            outcome.finding.remedy.splice(..0, help_with_outer_export(share, view));
+        }
+        Some(outcome)
     };
     subject.mounting().filter_map(one).collect()
 }
 
-/// The kernel gives a folder the options of the export around it, unless the folder is a mount point.
-fn with_outer_export(mut finding: Finding, share: &Share, view: &ClusterView<'_>) -> Finding {
-    let served =
-        view.hosts.get(&share.server).and_then(Host::exports).into_iter().flat_map(|now| &now.served);
-    let mut outer = served.map(|entry| &entry.path).filter(|path| **path != share.path);
-    let outer = outer.find(|path| share.path.starts_with(path));
-    if let Some(outer) = outer.filter(|_| finding.severity == Severity::Error) {
-        let (path, outer) = (share.path.display(), outer.display());
-        let help = format!(
-            "unless {path} is a mount point on {}, the options of the export {outer} apply to it: give that one the same options, \
-             or share a folder outside it",
-            share.server
-        );
-        finding.remedy.insert(0, help);
-    }
-    finding
+fn unused(share: &Share, mount: &ShareMount, why: &str) -> Outcome {
+    let at = mount.at.display();
+    let remedy = match share.elsewhere {
+        Some(_) => format!("check that {} is on, and serves NFS", share.server),
+        None => format!("systemctl status nfs-server   # on {}", share.server),
+    };
+    let finding =
+        Finding::error(format!("{at} could not be used: {why}")).seen(at.to_string(), why).remedy(remedy);
+    Outcome { finding, obstacle: Some(Obstacle::Other) }
+}
+
+/// The kernel gives a folder the options of the export around it, unless the folder is a mount point. That export may be
+/// read-only on purpose, so its options stay. None if no export is around the share.
+fn help_with_outer_export(share: &Share, view: &ClusterView<'_>) -> Option<String> {
+    let served = &view.hosts.get(&share.server).and_then(Host::exports)?.served;
+    let outer =
+        served.iter().find(|entry| entry.path != share.path && share.path.starts_with(&entry.path))?;
+    let path = share.path.to_string_lossy();
+    let in_fstab = path.replace(' ', r"\040");
+    Some(format!(
+        "unless {path} is a mount point on {}, the options of the export {} apply to it: add `{in_fstab} {in_fstab} none bind` \
+         to /etc/fstab there, run `mount {} && exportfs -f`, and reboot its clients",
+        share.server,
+        outer.path.display(),
+        typed_word(&path)
+    ))
 }
 
 /// The first problem, or that the share works.
-fn judge(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, used: &[Exercised]) -> Finding {
+fn judge(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, used: &[Exercised]) -> Outcome {
     let at = mount.at.display();
-    let found = used
-        .iter()
-        .find_map(|one| failed(subject, share, mount, one).or_else(|| misplaced(subject, share, mount, one)));
-    let finding = found.unwrap_or_else(|| match users(share, mount).is_empty() {
-        true => Finding::ok(format!("{at} can be read")),
-        false => Finding::ok(format!("files in {at} can be written, locked, renamed and removed")),
+    let without_obstacle = |finding| Outcome { finding, obstacle: None };
+    let problem = used.iter().find_map(|one| {
+        failed(subject, share, mount, one)
+            .or_else(|| misplaced(subject, share, mount, one).map(without_obstacle))
     });
-    finding.seen_all(used.iter().map(|one| (format!("{at} as user {}", one.user), summary(one))))
+    let works = if users(share, mount).is_empty() {
+        format!("{at} can be read")
+    } else {
+        format!("files in {at} can be written, locked, renamed and removed")
+    };
+    let Outcome { finding, obstacle } = problem.unwrap_or_else(|| without_obstacle(Finding::ok(works)));
+    let seen = used.iter().map(|one| (format!("{at} as user {}", one.user), summary(one)));
+    Outcome { finding: finding.seen_all(seen), obstacle }
 }
 
 fn summary(one: &Exercised) -> String {
@@ -112,20 +144,22 @@ fn failed(
     share: &Share,
     mount: &ShareMount,
     one: &Exercised,
-) -> Option<Finding> {
+) -> Option<Outcome> {
     let (at, export) = (mount.at.display(), &effective(&share.options));
     let Step { name, trouble } = one.steps.iter().find(|step| step.trouble.is_some())?;
     let trouble = trouble.as_deref().unwrap_or_default();
+    let obstacle = Obstacle::of(trouble);
+    let outcome = |finding| Some(Outcome { finding, obstacle: Some(obstacle) });
     let squashed = one.user == 0 && is_on(export, "root_squash") && !is_on(export, "all_squash");
     if share.elsewhere.is_some() {
         // The NAS may map root to a user without rights, and still serve the user of a container.
         let help =
             format!("if services fail there, see the NFS permissions of {} on the NAS", share.path.display());
-        return Some(Finding::warning(format!("root cannot {name} in {at}: {trouble}")).remedy(help));
+        return outcome(Finding::warning(format!("root cannot {name} in {at}: {trouble}")).remedy(help));
     }
-    if ["read", "write"].contains(&name.as_str()) && squashed && trouble.contains(DENIED) {
+    if ["read", "write"].contains(&name.as_str()) && squashed && obstacle == Obstacle::Denied {
         let message = format!("root cannot {name} in {at}: the server maps root to another user");
-        return Some(Finding::note(message).remedy(format!(
+        return outcome(Finding::note(message).remedy(format!(
             "in {}: `options: [rw, all_squash, anonuid=…, anongid=…]` lets all write as one user; then `{SKEP_UP}`",
             subject.at(share)
         )));
@@ -135,13 +169,13 @@ fn failed(
         "lock" => {
             format!("systemctl restart nfs-server   # on {}; then `journalctl -u nfs-server`", share.server)
         }
-        _ if trouble.contains("ead-only") => {
+        _ if obstacle == Obstacle::ReadOnly => {
             format!("findmnt -T {path}   # on {}: is the disc read-only?", share.server)
         }
-        _ if trouble.contains("No space") => format!("df -h {path}; df -i {path}   # on {}", share.server),
+        _ if obstacle == Obstacle::Full => format!("df -h {path}; df -i {path}   # on {}", share.server),
         _ => format!("ls -ld {path}   # on {}: may that user write there?", share.server),
     };
-    Some(Finding::error(format!("user {} cannot {name} in {at}: {trouble}", one.user)).remedy(remedy))
+    outcome(Finding::error(format!("user {} cannot {name} in {at}: {trouble}", one.user)).remedy(remedy))
 }
 
 /// Judges a file whose owner is not the one in the inventory.

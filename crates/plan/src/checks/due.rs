@@ -61,6 +61,15 @@ impl Check {
             _ => vec![Finding::error(format!("this skep cannot read the label {}", self.label()))],
         }
     }
+
+    /// The [`Self::last_findings`], in words that say that they are from an earlier run.
+    pub fn past_findings(self, view: &ClusterView<'_>) -> impl Iterator<Item = Finding> + use<> {
+        let as_past = |finding: Finding| Finding {
+            message: format!("at skep's last try, {}", finding.message),
+            ..finding
+        };
+        self.last_findings(view).into_iter().map(as_past)
+    }
 }
 
 /// The value of the label after a try. None if the check has passed.
@@ -71,11 +80,8 @@ pub fn label_value(findings: &[Finding]) -> Option<String> {
 
 /// An error for each failure that no later try has ended.
 pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
-    let as_due = |finding: Finding| {
-        let message = format!("at skep's last try, {}", finding.message);
-        Finding { message, ..finding }.then_run(NextCommand::up("tries it again"))
-    };
-    Check::ALL.into_iter().flat_map(|check| check.last_findings(view)).map(as_due).collect()
+    let all = Check::ALL.into_iter().flat_map(|check| check.past_findings(view));
+    all.map(|finding| finding.then_run(NextCommand::up("tries it again"))).collect()
 }
 
 #[cfg(test)]
