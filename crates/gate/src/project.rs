@@ -45,8 +45,6 @@ pub struct ProjectInput<'a> {
     pub swarm: &'a SwarmSnapshot,
     /// What the inventory says.
     pub layout: Layout,
-    /// The folders of shares on their servers, which have backups of their own.
-    pub exported: Vec<PathBuf>,
     /// What the user wants.
     pub inventory: &'a Inventory,
     /// The shares and disks of the nodes. They are only read for [`ProjectChange::new_folders`].
@@ -105,7 +103,6 @@ impl<'a> ProjectInput<'a> {
             on_node,
             swarm,
             layout: layout(inventory),
-            exported: inventory.shares.iter().map(|share| share.path.clone()).collect(),
             inventory,
             hardware: BTreeMap::new(),
             elsewhere: Vec::new(),

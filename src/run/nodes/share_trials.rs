@@ -9,12 +9,24 @@ use skep_plan::cluster::{Finding, Host, Severity};
 use skep_plan::plan::Plan;
 use skep_stack::share_trial::{Obstacle, Trial, missing_on};
 use skep_stack::share_volumes::Versions;
-use skep_stack::trial;
+use skep_stack::trial::{self, Volume, VolumeTrouble};
 
 use super::connections::Connections;
 
 /// The most that one round of trials may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
+
+/// Mounts volumes on a node for a moment. Returns those that fail.
+pub(crate) async fn try_volumes(
+    session: &HostSession,
+    volumes: &BTreeSet<Volume>,
+) -> Result<BTreeSet<(Volume, VolumeTrouble)>, Fault> {
+    if volumes.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let printed = session.output_of(&trial::script(volumes), MOST_PRINTED).await?;
+    Ok(trial::faults(volumes, &String::from_utf8_lossy(&printed)))
+}
 
 /// Tries shares on a node, all at once. A NAS gets one round for each version until it takes one.
 pub(crate) async fn on_node<'i>(
@@ -28,8 +40,7 @@ pub(crate) async fn on_node<'i>(
         if attempts.is_empty() {
             return Ok(trials);
         }
-        let printed = session.output_of(&trial::script(&attempts), MOST_PRINTED).await?;
-        let faults = trial::faults(&attempts, &String::from_utf8_lossy(&printed));
+        let faults = try_volumes(session, &attempts).await?;
         trials.iter_mut().for_each(|trial| trial.record(&faults));
     }
 }

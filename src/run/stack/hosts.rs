@@ -18,9 +18,10 @@ use skep_stack::hosts::{HostAnswer, Question, questions};
 use skep_stack::listeners::Listener;
 use skep_stack::plan::ServiceChange;
 use skep_stack::workloads::Workload;
-use skep_stack::{listeners, plugins, trial, workloads};
+use skep_stack::{listeners, plugins, workloads};
 
 use crate::run::nodes::connections::Connections;
+use crate::run::nodes::share_trials;
 
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
@@ -102,13 +103,7 @@ async fn look(
             .any(|one| one.spec.ports().next().is_some() && one.spec.labels().stack() != project.stack())
     };
     listeners.extend(ports_of_projects(session, &survey.facts.surroundings.projects, may_clash).await?);
-    let volumes = match volumes.is_empty() {
-        true => BTreeSet::new(),
-        false => {
-            let printed = session.output_of(&trial::script(&volumes), MOST_PRINTED).await?;
-            trial::faults(&volumes, &String::from_utf8_lossy(&printed))
-        }
-    };
+    let volumes = share_trials::try_volumes(session, &volumes).await?;
     let missing = survey.observed.into_iter().filter_map(if_absent).collect();
     let lacks = |option| {
         matches!(survey.facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))

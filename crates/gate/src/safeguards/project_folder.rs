@@ -200,8 +200,10 @@ fn has_backups(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut V
     let written = rollout.wanted.services().flat_map(ProjectService::storage).filter(|one| one.is_writable);
     let mut folders =
         Vec::from_iter(written.map(|one| one.name).filter(|name| is_folder(name) && lacks_one(name)));
-    folders
-        .retain(|name| input.layout.stays_behind(name) && !parts::is_below(name.as_ref(), &input.exported));
+    // Shares have backups of their own.
+    let is_exported =
+        |name: &str| input.inventory.shares.iter().any(|share| Path::new(name).starts_with(&share.path));
+    folders.retain(|name| input.layout.stays_behind(name) && !is_exported(name));
     folders.sort();
     folders.dedup();
     let Some(first) = folders.first().map(Path::new) else { return };

@@ -3,35 +3,20 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use skep_base::words::shell_word;
 use skep_exec::fleet::HostSession;
 use skep_gate::project::ProjectChange;
 use skep_inventory::model::NodeName;
 use skep_stack::first_copy::FirstCopy;
 use skep_stack::login::Logins;
 use skep_stack::project::share_volumes::{bound_folder, mount_of, volumes};
-use skep_stack::trial::{self, Volume, VolumeTrouble};
+use skep_stack::trial::{Volume, VolumeTrouble};
 use skep_stack::volumes::folder;
 
 use super::on_node;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
+use crate::run::nodes::share_trials;
 use crate::run::stack::{folders, share_volumes};
-
-/// Shell function that creates a folder below a mount point. The node may remember that it was missing, so `stat` asks again.
-const MAKE: &str = r#"make() {
-    mountpoint -q -- "$1" || { echo "the share is not mounted" >&2; exit 1; }
-    above=$2
-    while [ "$above" != "$1" ] && [ "$above" != / ]; do
-        above=$(dirname -- "$above")
-        timeout -k 2 30 stat --cached=never -- "$above" >/dev/null 2>&1 || true
-    done
-    timeout -k 2 30 mkdir -p -- "$2"
-}
-"#;
-
-/// The most that a script may print, in bytes.
-const MOST_PRINTED: u64 = 1 << 20;
 
 /// Creates the folders, tries the volumes, and gives empty ones the files of their images. `copies` have the keys of their
 /// services.
@@ -68,11 +53,9 @@ async fn make_through_mount(
     path: &Path,
 ) -> Result<(), Failure> {
     let Some((share, mount)) = mount_of(path, node, connections.run.inventory) else { return Ok(()) };
-    let [at, folder] = [&*mount.at, path].map(|path| shell_word(&path.to_string_lossy()));
-    let script = format!("{MAKE}make {at} {folder}");
-    let make = async |session: &HostSession| session.output_of(&script, MOST_PRINTED).await;
+    let make = async |session: &HostSession| folders::make_through_mount(session, &mount.at, path).await;
     let made = on_node(connections, node, make).await;
-    made.map(drop).map_err(|failure| {
+    made.map_err(|failure| {
         failure
             .reworded(|cause| format!("cannot create {}: {cause}; no container was changed", path.display()))
             .help(format!(
@@ -90,10 +73,8 @@ async fn try_volumes(
     if volumes.is_empty() {
         return Ok(());
     }
-    let try_all =
-        async |session: &HostSession| session.output_of(&trial::script(volumes), MOST_PRINTED).await;
-    let printed = on_node(connections, node, try_all).await?;
-    for (volume, trouble) in trial::faults(volumes, &String::from_utf8_lossy(&printed)) {
+    let try_all = async |session: &HostSession| share_trials::try_volumes(session, volumes).await;
+    for (volume, trouble) in on_node(connections, node, try_all).await? {
         let reason = match trouble {
             VolumeTrouble::NoDirectory => "its server has no such folder".to_owned(),
             VolumeTrouble::Mount(reason) => reason,
