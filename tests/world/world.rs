@@ -18,6 +18,7 @@ use skep_agent::host::Fault;
 use skep_inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName, Position, Role};
 use skep_inventory::serve::{GitRepository, ImageRule, PORT, ServePolicy};
 use skep_plan::cluster::{Choices, ClusterView, Host, NODE_LABEL, SWARM_LABEL};
+use skep_plan::plan::{Plan, desire, make};
 
 /// The address of the `n`th node of the inventory, counted from 1: 192.168.2.`n`.
 pub fn ip(n: usize) -> IpAddr {
@@ -102,6 +103,21 @@ impl World {
             history: &self.history,
             run: "r1",
         }
+    }
+
+    /// What `skep up` would do. Resources that the test has not set up cannot be read, which is no problem of the plan.
+    pub fn plan_what_is_set_up(&self) -> Plan {
+        const NOT_SET_UP: &str = "not set up";
+        let mut world = self.clone();
+        for node in &self.inventory.nodes {
+            let Some(host) = world.hosts.get_mut(&node.name) else { continue };
+            for key in desire::keys(&self.inventory, node, &self.choices) {
+                host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", NOT_SET_UP)));
+            }
+        }
+        let mut plan = make(&world.view_without_audit());
+        plan.problems.retain(|problem| !problem.message.contains(NOT_SET_UP));
+        plan
     }
 
     /// Adds a bare host that should become a manager.

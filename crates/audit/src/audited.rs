@@ -8,7 +8,7 @@ use skep_agent::resource::{self, Change, Key, Observed};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Host;
 use skep_plan::cluster::{Finding, Severity};
-use skep_plan::plan::{Action, Plan, desire};
+use skep_plan::plan::{Action, Plan};
 use skep_plan::rules::distribution;
 use skep_world::World;
 use skep_world::inspected::make_healthy;
@@ -19,9 +19,6 @@ use super::readiness::Readiness::{NotReady, Unknown};
 use super::readiness::{JOBS, Job};
 use super::services::Services;
 use super::{Check, CheckInput, Reach, Report};
-
-/// Why a resource cannot be read that the test has not set up.
-const NOT_SET_UP: &str = "not set up";
 
 /// Audited hosts. They are healthy until a test changes them.
 ///
@@ -108,16 +105,7 @@ impl Audited {
 
     /// What `skep up` would do. Resources that the test has not set up cannot be read.
     pub(crate) fn plan(&self) -> Plan {
-        let mut world = self.world.clone();
-        for node in &world.inventory.nodes {
-            let Some(host) = world.hosts.get_mut(&node.name) else { continue };
-            for key in desire::keys(&world.inventory, node, &Default::default()) {
-                host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", NOT_SET_UP)));
-            }
-        }
-        let mut plan = skep_plan::plan::make(&world.view());
-        plan.problems.retain(|problem| !problem.message.contains(NOT_SET_UP));
-        plan
+        self.world.plan_what_is_set_up()
     }
 
     /// Gives the files of exports, mounts and drop-ins the texts that `skep up` writes.

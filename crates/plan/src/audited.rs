@@ -2,20 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use skep_agent::host::Fault;
 use skep_audit::readiness::{JOBS, Readiness};
 use skep_audit::{CheckInput, Report};
 use skep_inventory::model::NodeName;
 use skep_world::inspected::make_healthy;
 
-use crate::plan::{Plan, desire, make};
+use crate::plan::Plan;
 use crate::world::World;
 
-/// Why a resource cannot be read that the test has not set up.
-const NOT_SET_UP: &str = "not set up";
-
 pub(crate) fn assert_no_stopped_node_is_ready(world: &World) {
-    let plan = plan_of(world);
+    let plan = world.plan_what_is_set_up();
     if plan.refusals.is_empty() && plan.problems.is_empty() {
         return;
     }
@@ -35,19 +31,6 @@ pub(crate) fn assert_no_stopped_node_is_ready(world: &World) {
 
 fn is_ready(node: &NodeName, report: &Report) -> bool {
     JOBS.iter().all(|job| job.readiness(node, report) != Readiness::NotReady)
-}
-
-fn plan_of(world: &World) -> Plan {
-    let mut world = world.clone();
-    for node in &world.inventory.nodes {
-        let Some(host) = world.hosts.get_mut(&node.name) else { continue };
-        for key in desire::keys(&world.inventory, node, &world.choices) {
-            host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", NOT_SET_UP)));
-        }
-    }
-    let mut plan = make(&world.view_without_audit());
-    plan.problems.retain(|problem| !problem.message.contains(NOT_SET_UP));
-    plan
 }
 
 /// The audit was built with another copy of this crate's types, so it gets copies of the world and of the plan.
@@ -78,6 +61,6 @@ fn audit(world: &World, plan: &Plan) -> Report {
 #[test]
 fn a_world_without_a_fault_is_ready() {
     let world = World::new("home").manager("n1").worker("n2");
-    let report = audit(&world, &plan_of(&world));
+    let report = audit(&world, &world.plan_what_is_set_up());
     assert!(world.hosts.keys().all(|node| is_ready(node, &report)), "{:#?}", report.verdicts);
 }

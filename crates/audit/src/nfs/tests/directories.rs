@@ -376,3 +376,20 @@ fn nobody_is_advised_to_change_the_owner_of_homes_or_of_the_system() {
         assert_eq!(verdicts.contains("chown -R"), advised, "{verdicts}");
     }
 }
+
+#[test]
+fn nobody_is_advised_to_change_the_owners_of_another_share() {
+    let advises_chown = |other: &str| {
+        let other = Share { name: "other".to_owned(), path: other.into(), ..share(OPTIONS) };
+        let audited = sharing(share(OPTIONS)).inventory(|inventory| inventory.shares.push(other));
+        let audited = nfs(audited, "n1", |nfs| {
+            nfs.places = vec![InspectedPath {
+                owners: [(0, 0)].into(),
+                ..place(SHARED, directory(0o700, 0, 0), DISC)
+            }];
+        });
+        format!("{:?}", audited.verdicts(&DIRECTORIES)).contains("chown -R")
+    };
+    assert!(advises_chown("/srv/other"));
+    assert!(!advises_chown("/srv/shared/inner"));
+}
