@@ -13,6 +13,7 @@ mod count;
 pub mod damage;
 mod disk;
 pub(crate) mod engine;
+mod exposed;
 mod files;
 pub mod folders;
 mod freeze;

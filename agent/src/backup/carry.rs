@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use super::engine::LocalEngine;
+use super::exposed::real_path;
 use super::files::{self, make_folders, rename, sync_disk};
 use super::folders::is_folder;
 use super::places::SETTINGS;
@@ -35,7 +36,7 @@ pub(crate) fn check_room(host: &Host, volumes: &[(String, u64)]) -> Result<(), F
 /// Fails if tar cannot read a file, or if one changes meanwhile.
 pub(crate) fn pack(host: &Host, name: &str, requests: &mut impl Read, mut output: File) -> io::Result<()> {
     let path = idle_path(host, name).map_err(|fault| io::Error::other(fault.to_string()))?;
-    let path = path.ok_or(io::ErrorKind::NotFound)?.canonicalize()?;
+    let path = path.ok_or(io::ErrorKind::NotFound)?;
     let mut tar = Command::new("tar");
     tar.args(["--create", "--file=-", "--sparse", "--exclude=.skep-old-*", "--exclude=.skep-new"])
         .args(WITH_ALL_RIGHTS);
@@ -109,11 +110,14 @@ pub(crate) fn depart(host: &Host, name: &str) -> Result<(), Fault> {
     state.write(host)
 }
 
-/// None if the engine has no such volume. Fails if a container uses it.
+/// The path without links. None if the engine has no such volume. Fails if a container uses it, or may have turned it into a link.
 fn idle_path(host: &Host, name: &str) -> Result<Option<PathBuf>, Fault> {
-    match LocalEngine(host).volume(name)? {
-        Some(volume) if volume.writers().next().is_some() => Err(in_use(name)),
-        Some(volume) => Ok(Some(volume.path)),
-        None => Ok(is_folder(name).then(|| name.into())),
-    }
+    let engine = LocalEngine(host);
+    let path = match engine.volume(name)? {
+        Some(volume) if volume.writers().next().is_some() => return Err(in_use(name)),
+        Some(volume) => volume.path,
+        None if is_folder(name) => name.into(),
+        None => return Ok(None),
+    };
+    real_path(engine, &path).map(Some)
 }

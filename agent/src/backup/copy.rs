@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::exposed::real_path;
 use super::files::{count_files, disk_use};
 use super::folders::{is_folder, is_remote};
 use super::job::Worker;
@@ -86,18 +87,12 @@ impl Worker<'_> {
             let purpose = |volume: &Volume| {
                 if purpose == Purpose::Forced && !is_named(&volume) { Purpose::Usual } else { purpose }
             };
-            group.retain(|volume| {
-                match self
-                    .refusal(volume)
-                    .filter(|_| purpose(volume) == Purpose::Usual)
-                    .or_else(|| self.on_server(volume))
-                {
-                    Some(fault) => {
-                        failures.push(self.fail(volume, fault));
-                        false
-                    }
-                    None => true,
+            group.retain(|volume| match self.obstacle(volume, purpose(volume)) {
+                Some(fault) => {
+                    failures.push(self.fail(volume, fault));
+                    false
                 }
+                None => true,
             });
             match group.first().map_or(Ok(Vec::new()), |first| self.copy(&group, purpose(first))) {
                 Ok(snapshots) => {
@@ -145,6 +140,15 @@ impl Worker<'_> {
             });
         }
         Ok(volumes)
+    }
+
+    /// Why a volume must not be copied now.
+    fn obstacle(&self, volume: &Volume, purpose: Purpose) -> Option<Fault> {
+        if let Err(fault) = real_path(self.engine, &volume.path) {
+            return Some(fault);
+        }
+        let refusal = if purpose == Purpose::Usual { self.refusal(volume) } else { None };
+        refusal.or_else(|| self.on_server(volume))
     }
 
     /// Containers of other nodes may write to such a folder, so this node cannot freeze it, and must not replace it.

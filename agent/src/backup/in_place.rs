@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::exposed::real_path;
 use super::files::{remove_all, rename, sync_disk};
 use super::freeze::{self, Freeze};
 use super::job::{self, Worker};
@@ -21,16 +22,28 @@ impl Worker<'_> {
         } else {
             Site::of(self.engine, name)?
         };
-        let (staging, path) = (site.staging()?.join(STAGED), Path::new(path));
+        site.beside_containers(self.engine, || self.fetch_into(&volume, &site, source, path.as_ref()))
+    }
+
+    fn fetch_into(
+        &self,
+        volume: &Volume,
+        site: &Site<'_>,
+        source: &Source,
+        path: &Path,
+    ) -> Result<(), Fault> {
+        let name = &volume.name;
+        let staging = site.staging()?.join(STAGED);
+        real_path(self.engine, &staging)?;
         let done = self.restore(source, &staging, &["--include", &escaped(path)]).and_then(|missing| {
             sync_disk(&staging)?;
             // A container could turn a folder on the way into a link to a folder of the host.
             let freeze = Freeze::begin(
                 self.engine,
                 job::file(self.host, self.id, freeze::LIST),
-                std::slice::from_ref(&volume),
+                std::slice::from_ref(volume),
             )?;
-            let put = self.put(&volume, &staging, path);
+            let put = self.put(volume, &staging, path);
             freeze.end().and(put)?;
             missing.map_or(Ok(()), |missing| {
                 Err(super::restic_fault(name, &format!("invalid data in {missing}; the rest is restored")))

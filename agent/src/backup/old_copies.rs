@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::engine::LocalEngine;
+use super::exposed::{real_path, without_links};
 use super::files::{entries, files_below, remove_all};
 use super::folders::is_folder;
 use super::installed::is_local;
@@ -59,21 +60,22 @@ pub(super) fn run(host: &Host) -> Result<(), Fault> {
 }
 
 fn list(host: &Host, folders: &BTreeSet<String>, table: &[Row]) -> Answer {
-    let volumes = LocalEngine(host).volumes()?;
+    let engine = LocalEngine(host);
+    let volumes = engine.volumes()?;
+    let mounted = mounts::of_all_processes(host);
     let mut all: Vec<Found> = Vec::new();
     let mut add = |name: &str, path: &Path, of: Option<&str>| {
         if all.iter().all(|known| known.name != name) {
             all.push(Found {
                 name: name.to_owned(),
                 of: of.map(str::to_owned),
-                is_used: is_used(name, &volumes),
+                is_used: is_used(name, &volumes) || is_mounted(path, table, &mounted),
                 ..measure(path)
             });
         }
     };
-    let mut places = Vec::from_iter(
-        folders.iter().filter(|name| is_local(table, name)).map(|name| (name, Path::new(name))),
-    );
+    let may_be_read = |name: &&String| is_local(table, name) && real_path(engine, name.as_ref()).is_ok();
+    let mut places = Vec::from_iter(folders.iter().filter(may_be_read).map(|name| (name, Path::new(name))));
     for volume in &volumes {
         if volume.kind == VolumeKind::Local {
             add(&volume.name, &volume.path, Some(&volume.name));
@@ -128,6 +130,13 @@ fn is_used(name: &str, volumes: &[Volume]) -> bool {
     own.flat_map(|volume| &volume.users).any(|user| user.is_alive || user.service.is_none())
 }
 
+/// A container keeps what it has bound, also after a restore has renamed that. So the names of binds do not show it.
+fn is_mounted(path: &Path, own: &[Row], of_containers: &[Row]) -> bool {
+    let Some(disk) = mounts::covering(own, path) else { return false };
+    let on_disk = disk.root.join(path.strip_prefix(&disk.at).unwrap_or(path));
+    of_containers.iter().any(|row| row.device == disk.device && row.root.starts_with(&on_disk))
+}
+
 fn remove(host: &Host, name: &str, table: &[Row]) -> Result<(), Fault> {
     let _lock = job::lock(host, &|_| ())?;
     let engine = LocalEngine(host);
@@ -149,5 +158,35 @@ fn remove(host: &Host, name: &str, table: &[Row]) -> Result<(), Fault> {
             Fault::new(name, format!("{} is a mount point", row.at.display())).help("unmount it first")
         );
     }
-    if path.is_dir() { remove_all(path) } else { host.remove_file(path) }
+    if is_mounted(path, table, &mounts::of_all_processes(host)) {
+        return Err(Fault::new(name, "a container still has files of it")
+            .help("restart the services that bind the folder whose copy it is"));
+    }
+    let remove = |_: &Path| if path.is_dir() { remove_all(path) } else { host.remove_file(path) };
+    without_links(engine, path.parent().unwrap_or(path), remove)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_is_mounted_if_a_container_has_it_or_a_part_of_it() {
+        let own =
+            Vec::from_iter(mounts::rows("1 0 8:1 / / rw - ext4 a rw\n2 1 8:2 /@data /srv rw - btrfs b rw"));
+        for (device, root, expected) in [
+            ("8:2", "/@data/apps.skep-old-7", true),
+            ("8:2", "/@data/apps.skep-old-7/site/index.html", true),
+            ("8:2", "/@data/apps/site", false),
+            ("8:2", "/@data", false),
+            ("8:1", "/@data/apps.skep-old-7", false),
+        ] {
+            let inside = Vec::from_iter(mounts::rows(&format!("9 8 {device} {root} /www ro - btrfs b rw")));
+            assert_eq!(
+                is_mounted("/srv/apps.skep-old-7".as_ref(), &own, &inside),
+                expected,
+                "{device} {root}"
+            );
+        }
+    }
 }

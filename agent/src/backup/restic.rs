@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::cause::{has_given_up_data, holder_fault, is_final, stays_full};
+use super::engine::LocalEngine;
+use super::exposed::without_links;
 use super::files::{has_changed_since, has_files_outside};
 use super::folders::is_remote;
 use super::owner::{Owner, Tagged};
@@ -263,8 +265,9 @@ impl<'h> Restic<'h> {
         pass: Pass,
         limit: Duration,
     ) -> Result<Snapshot, Fault> {
-        let Made { snapshot, unreadable } =
-            self.backup_volume(&Volume { path: path.to_owned(), ..Volume::default() }, tags, pass, limit)?;
+        let volume = Volume { path: path.to_owned(), ..Volume::default() };
+        let real = self.host.path(path).canonicalize().unwrap_or_default();
+        let Made { snapshot, unreadable } = self.backup_at(&real, &volume, tags, pass, limit)?;
         if unreadable.is_empty() {
             return Ok(snapshot);
         }
@@ -279,19 +282,31 @@ impl<'h> Restic<'h> {
         pass: Pass,
         limit: Duration,
     ) -> Result<Made, Fault> {
+        without_links(LocalEngine(self.host), &volume.path, |real| {
+            self.backup_at(real, volume, tags, pass, limit)
+        })
+    }
+
+    /// `real` is the path of the volume without links. restic would store a link, and not the folder that it leads to.
+    fn backup_at(
+        &self,
+        real: &Path,
+        volume: &Volume,
+        tags: &[String],
+        pass: Pass,
+        limit: Duration,
+    ) -> Result<Made, Fault> {
         let path = &volume.path;
         let (node, begun, since) = (&self.own(), Instant::now(), now());
-        // restic would store a link, and not the folder that it leads to.
-        let real = self.host.path(path).canonicalize().unwrap_or_default();
-        let (Some(folder), Some(name)) = (real.parent(), real.file_name()) else {
+        let (Some(folder), Some(name), true) = (real.parent(), real.file_name(), real.exists()) else {
             return Err(Fault::new(path.display(), "it does not exist"));
         };
         let tags = [tags, &[format!("{MACHINE_TAG}{}", self.machine)]].concat();
         let tags = tags.join(",");
-        let has_files = || has_files_outside(&real, volume.left_out());
+        let has_files = || has_files_outside(real, volume.left_out());
         let had_files = has_files();
         let [staged, replaced] =
-            [format!("{}/**/*{STAGED}", escaped(&real)), format!("{}/**/*{REPLACED}*", escaped(&real))];
+            [format!("{}/**/*{STAGED}", escaped(real)), format!("{}/**/*{REPLACED}*", escaped(real))];
         let arguments = [
             "backup",
             "--json",
@@ -324,7 +339,7 @@ impl<'h> Restic<'h> {
             Pass::AtRest => false,
         };
         let errors = output.stderr.lines().filter(|error| output.status == INCOMPLETE && !is_excused(error));
-        let unreadable = unreadable_files(errors, &real);
+        let unreadable = unreadable_files(errors, real);
         let is_explained = output.status == INCOMPLETE && (pass != Pass::AtRest || !unreadable.is_empty());
         let fault = if !output.success() && !is_explained {
             self.fault(node, &cause(&output))

@@ -46,13 +46,15 @@ impl Worker<'_> {
             return Err(fault);
         }
         let fetched = if name.starts_with(SHARE) {
-            self.stage(source, &self.share_staging(name)?)
+            self.in_share(name, || self.stage(source, &self.share_staging(name)?))
         } else {
             let site = Site::of(self.engine, name)?;
             // An earlier try may have filled the disk.
-            let _ = site.remove_staging();
+            let _ = site.beside_containers(self.engine, || site.remove_staging());
             check_room(&site.disk()?, 0)?;
-            self.stage(source, &site.staging()?).inspect_err(|_| drop(site.remove_staging()))
+            site.beside_containers(self.engine, || {
+                self.stage(source, &site.staging()?).inspect_err(|_| drop(site.remove_staging()))
+            })
         };
         let damage = match &fetched {
             Ok(missing) => missing.as_ref().map(|missing| format!("invalid data in {name}: {missing}")),
@@ -177,7 +179,11 @@ impl Worker<'_> {
 
     /// Puts what [`Self::fetch`] has restored in its place.
     pub(super) fn swap(&mut self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
-        if name.starts_with(SHARE) { self.fill_share(name) } else { self.swap_volume(name, labels) }?;
+        if name.starts_with(SHARE) {
+            self.in_share(name, || self.fill_share(name))?;
+        } else {
+            self.swap_volume(name, labels)?;
+        }
         // The backup may be one from after the loss. Then the one before it must still stay.
         let larger = self.state.entry(name).larger.take().filter(|larger| self.is_smaller(name, larger));
         self.state.fill(name);
@@ -195,12 +201,13 @@ impl Worker<'_> {
     }
 
     fn swap_volume(&mut self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
-        let site = Site::of(self.engine, name)?;
-        let restored = restored_in(&site.staging()?).ok_or_else(|| not_fetched(name))?;
         let unbound = unbound::find(self.engine, name)?;
         if self.engine.volume(name)?.iter().chain(&unbound).any(|volume| volume.alive().next().is_some()) {
             return Err(in_use(name));
         }
+        // From here on, no container can make a link.
+        let site = Site::of(self.engine, name)?;
+        let restored = restored_in(&site.staging()?).ok_or_else(|| not_fetched(name))?;
         let mut staying = unbound.as_ref().map(staying_in).unwrap_or_default();
         let volumes = self.engine.volumes()?;
         // Users make empty folders on each node, because the swarm binds only what exists.
@@ -281,9 +288,11 @@ fn is_empty_folder(path: &Path) -> bool {
     path.is_dir() && device(path) == path.parent().and_then(device) && entries(path).is_empty()
 }
 
-/// The restored folder in a place for restores. None unless it is complete.
+/// The restored folder in a place for restores. None unless it is complete, and no container has put a link in its place.
 pub(super) fn restored_in(staging: &Path) -> Option<PathBuf> {
-    entries(&staging.join(WHOLE)).pop()
+    let whole = staging.join(WHOLE);
+    let restored = entries(&whole).pop()?;
+    [staging, &whole, &restored].iter().all(|path| !path.is_symlink()).then_some(restored)
 }
 
 pub(super) fn not_fetched(name: &str) -> Fault {

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::exposed::{real_path, without_links};
 use super::files::{count_files, entries, remove_all, rename};
 use super::job::Worker;
 use super::restore::{not_fetched, restored_in};
@@ -18,10 +19,21 @@ impl Worker<'_> {
         Ok((path, path.join(below.trim_start_matches('/'))))
     }
 
+    /// Does work in a share, to which containers on any node may write meanwhile.
+    pub(super) fn in_share<T: Send>(
+        &self,
+        name: &str,
+        work: impl FnOnce() -> Result<T, Fault> + Send,
+    ) -> Result<T, Fault> {
+        without_links(self.engine, self.share_folders(name)?.0, |_| work())
+    }
+
     /// The place for a restore. It is in the share, which may be a disk of its own.
     pub(super) fn share_staging(&self, name: &str) -> Result<PathBuf, Fault> {
         let (share, folder) = self.share_folders(name)?;
         let staging = share.join(STAGED);
+        real_path(self.engine, &folder)?;
+        real_path(self.engine, &staging)?;
         let has_files = |path: &PathBuf| *path != staging && (!path.is_dir() || count_files(path, 1) > 0);
         if entries(&folder).iter().any(has_files) {
             return Err(Fault::new(folder.display(), "it has files, which containers on any node may use")

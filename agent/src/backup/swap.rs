@@ -14,6 +14,7 @@ use skep_wait::Wait;
 
 use super::disk::check_writable;
 use super::engine::LocalEngine;
+use super::exposed::{real_path, without_links};
 use super::files::{entries, has_files_outside, is_set_aside, make_folders, remove_all, rename};
 use super::folders::is_folder;
 use super::volume::{REPLACED, STAGED, Volume};
@@ -39,15 +40,28 @@ impl<'h> Site<'h> {
         let path =
             if is_folder(name) { Some(name.into()) } else { engine.volume(name)?.map(|volume| volume.path) };
         let Some(path) = path else { return Ok(Self::Engine(engine, name)) };
-        // A link may lead to a folder that an interrupted run has renamed.
-        let target = fs::read_link(&path).map(|target| path.with_file_name(target));
-        let is_link = target.is_ok();
-        let real = path.canonicalize().or(target).unwrap_or(path);
+        let real = real_path(engine, &path)?;
+        // A link may lead to a folder that an interrupted run has renamed. One further up leads to a disk that is away.
+        let is_link = path.is_symlink();
+        let real = if is_link || path.exists() { real } else { path };
         Ok(match mounts::at(&text(engine.0, "/proc/self/mountinfo"), &real) {
             Some(_) => Self::Mount(real),
             None if is_link || is_folder(name) => Self::Path(real),
             None => Self::Engine(engine, name),
         })
+    }
+
+    /// Does work on its copies while containers run, which may write to the folder that has those.
+    pub(super) fn beside_containers<T: Send>(
+        &self,
+        engine: LocalEngine<'_>,
+        work: impl FnOnce() -> Result<T, Fault> + Send,
+    ) -> Result<T, Fault> {
+        match self {
+            Self::Engine(..) => work(),
+            Self::Path(path) => without_links(engine, path.parent().unwrap_or(path), |_| work()),
+            Self::Mount(path) => without_links(engine, path, |_| work()),
+        }
     }
 
     /// A path for a copy, whose name has this end.

@@ -1,5 +1,6 @@
 //! Reads mounts from `/proc/self/mountinfo`. Asking the mount point itself would hang if its file server is gone.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,19 @@ pub(crate) fn at(table: &str, at: &Path) -> Option<MountInfo> {
 /// The mounts that this process sees.
 pub(crate) fn table(host: &super::Host) -> Vec<Row> {
     rows(&super::text(host, "/proc/self/mountinfo")).collect()
+}
+
+/// The mounts that any process sees, also one in a container. Each table is read once.
+pub(crate) fn of_all_processes(host: &super::Host) -> Vec<Row> {
+    let mut seen = BTreeSet::new();
+    let mut all = Vec::new();
+    for id in host.names("/proc").unwrap_or_default().iter().filter(|name| name.parse::<u32>().is_ok()) {
+        let namespace = host.path(format!("/proc/{id}/ns/mnt")).read_link().ok();
+        if namespace.is_none_or(|namespace| seen.insert(namespace)) {
+            all.extend(rows(&super::text(host, &format!("/proc/{id}/mountinfo"))));
+        }
+    }
+    all
 }
 
 /// All mounts, in the order in which they were made. Lines in another format are left out.

@@ -189,10 +189,17 @@ impl Item {
             return Some(self.stays("no other holder that answers has this repository", "run `skep up`"));
         }
         if found.is_used {
-            return Some(self.stays(
-                "a container has it",
-                format!("on {node}, `docker ps -a --filter volume={}` shows which", typed_word(&found.name)),
-            ));
+            // A container that has bound a path before it was renamed does not have the new name.
+            let help = match &found.of {
+                Some(of) if is_folder(&found.name) => {
+                    format!("restart the services that bind files in {of} on {node}")
+                }
+                _ => format!(
+                    "on {node}, `docker ps -a --filter volume={}` shows which",
+                    typed_word(&found.name)
+                ),
+            };
+            return Some(self.stays("a container has it", help));
         }
         if found.of.as_ref().is_some_and(is_unfinished) {
             return Some(

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, UdpSocket};
 use std::os::fd::OwnedFd;
+use std::path::Path;
 
 use nix::fcntl::OFlag;
 use nix::libc::O_SYMLINK;
@@ -36,6 +37,14 @@ pub(crate) fn force_receive_buffer(_: &OwnedFd, _: usize) -> io::Result<()> {
 }
 
 pub(crate) fn forbid_fragments(_: &UdpSocket, _: IpAddr) -> io::Result<()> {
+    needs_linux()
+}
+
+pub(crate) fn mount_privately(_: &Path) -> io::Result<()> {
+    needs_linux()
+}
+
+pub(crate) fn follow_no_links(_: &Path, _: &[String]) -> io::Result<()> {
     needs_linux()
 }
 
