@@ -1,5 +1,7 @@
 //! The data of Compose projects. No label stops their containers, so skep does that itself.
 
+use std::path::Path;
+
 use skep_agent::backup::Presence;
 use skep_agent::backup::folders::is_folder;
 use skep_base::words::typed_word;
@@ -41,6 +43,22 @@ impl Catalog {
             (step(node, stop), step(node, start))
         };
         self.projects_with(node, volumes).iter().map(steps).unzip()
+    }
+
+    /// The paths that the projects of a node bind, and that a restore of this unbound folder replaces.
+    pub(super) fn replaced_with(&self, node: &NodeName, folder: &str) -> Vec<String> {
+        let left_out =
+            self.entry(node, folder).and_then(|entry| entry.left_out.as_deref()).unwrap_or_default();
+        let is_replaced = |path: &Path| {
+            path.strip_prefix(folder)
+                .is_ok_and(|inner| !left_out.iter().any(|other| inner.starts_with(other)))
+        };
+        let projects = self.projects_with(node, &[folder.to_owned()]);
+        projects
+            .into_iter()
+            .flat_map(|project| project.note.storage)
+            .filter(|path| is_replaced(path.as_ref()))
+            .collect()
     }
 
     /// Fails if a node would lose data that its project needs.

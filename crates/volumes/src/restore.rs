@@ -136,8 +136,13 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
         fetches.push(step(on, BackupAction::Fetch { volume, of, snapshot }));
     }
     let first = &group[0].0.volume;
-    if wanted.into.is_some() || first.starts_with(SHARE) || catalog.is_unbound(first) {
+    if wanted.into.is_some() || first.starts_with(SHARE) {
         return Ok([fetches, swaps].concat());
+    }
+    if catalog.is_unbound(first) {
+        // A container would keep the replaced files.
+        let (stop, start) = catalog.around_projects(on, &catalog.replaced_with(on, first));
+        return Ok([fetches, stop, swaps, start].concat());
     }
     let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();
     let (stop, start) = around(catalog, &volumes, on, wanted.force)?;
