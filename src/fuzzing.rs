@@ -18,6 +18,7 @@ use skep_stack::compare::{Difference, compare_services};
 use skep_stack::convert::convert;
 use skep_stack::env_file::EnvFile;
 use skep_stack::load::Project;
+use skep_stack::project::local::dockerignore::Dockerignore;
 
 pub use skep_inventory::fuzzing::{address, meaning, tree};
 pub use skep_ssh::fuzzing::known_hosts;
@@ -40,12 +41,15 @@ pub const TARGETS: [(&str, Target); 11] = [
     ("webhook", webhook),
 ];
 
-/// A variable file, then the same bytes as a compose file. A service must not differ from itself, or skep would update it
+/// A variable file and a `.dockerignore`, then the same bytes as a compose file. A service must not differ from itself, or skep would update it
 /// in every run.
 pub fn compose(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let file = EnvFile { text: &text, file: 0, lookup: &|_| None };
     file.read(&mut Default::default(), &mut Vec::new());
+    if let Ok(rules) = Dockerignore::read(&text) {
+        assert!(!rules.excludes("a") || rules.may_include_below("a") || rules.excludes("a/b"));
+    }
     let project = Project::of_text(&text, [("SET".to_owned(), "value".to_owned())].into());
     if project.is_usable() {
         skep_stack::config::config(&project);

@@ -73,7 +73,7 @@ pub(crate) struct Run<'a> {
     /// The paths that the stacks bind writable. They are read if a placed file differs.
     written_paths: std::sync::OnceLock<Vec<PathBuf>>,
     /// None outside of a checkout.
-    tracked: std::sync::OnceLock<Option<stack::served::Tracked>>,
+    tracked: std::sync::OnceLock<Option<stack::tracked::Tracked>>,
     /// Kept for the whole run, so that the user is asked once for each passphrase and password.
     identities: Arc<Identities>,
     /// The state of the inventory file that this run follows.

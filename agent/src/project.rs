@@ -33,7 +33,7 @@ pub const COMMAND: &str = "project";
 pub struct Home {
     /// Its name.
     pub project: String,
-    /// The compose file that skep writes into its folder.
+    /// The compose file in its folder.
     pub compose_file: PathBuf,
 }
 
@@ -41,6 +41,13 @@ impl Home {
     /// Its folder.
     pub fn folder(&self) -> &Path {
         self.compose_file.parent().unwrap_or(&self.compose_file)
+    }
+
+    /// The file that [`Self::compose_file`] is a link to.
+    pub fn private_file(&self) -> PathBuf {
+        Path::new(compose_file::PRIVATE)
+            .join(&self.project)
+            .join(self.compose_file.file_name().unwrap_or_default())
     }
 }
 

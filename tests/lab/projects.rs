@@ -2,6 +2,7 @@
 
 mod daily;
 mod own_files;
+mod private;
 mod starts;
 mod whole_host;
 
@@ -25,6 +26,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_project_is_built_and_runs_as_with_compose", starts::builds),
         ("an_imported_project_keeps_its_own_files", own_files::imported),
         ("placed_files_overwrite_nothing_that_a_service_has_written", own_files::placed),
+        ("no_container_or_build_finds_a_secret_and_a_clone_deletes_nothing", private::secrets),
+        ("no_link_of_a_container_is_followed_and_no_mounted_copy_removed", private::links),
     ]
 }
 

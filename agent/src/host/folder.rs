@@ -11,9 +11,9 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Component, Path};
 
 use nix::errno::Errno;
-use nix::fcntl::{OFlag, openat, readlinkat, renameat};
+use nix::fcntl::{AtFlags, OFlag, openat, readlinkat, renameat};
 use nix::sys::stat::{Mode, mkdirat};
-use nix::unistd::{UnlinkatFlags, unlinkat};
+use nix::unistd::{UnlinkatFlags, fchownat, symlinkat, unlinkat};
 
 use crate::host::platform::ONLY_METADATA;
 use crate::host::{Host, kind_of};
@@ -113,9 +113,7 @@ impl Folder {
 
     /// Writes a file. At any moment, even after a power failure, the whole old file or the whole new one is there.
     pub(crate) fn write(&self, name: &OsStr, bytes: &[u8], mode: u32, uid: u32, gid: u32) -> io::Result<()> {
-        // The name is always the same, so that a file that a killed run left behind is replaced. The dot keeps
-        // exports.d, sysctl.d and similar directories from reading the file.
-        let temporary = OsString::from_iter([".".as_ref(), name, ".skep".as_ref()]);
+        let temporary = temporary_name(name);
         self.remove_file(&temporary)?;
         let written = || {
             let mut file = self.open_at(&temporary, OFlag::O_WRONLY | OFlag::O_CREAT | OFlag::O_EXCL)?;
@@ -126,6 +124,22 @@ impl Folder {
             self.0.sync_all()
         };
         written().inspect_err(|_| drop(self.remove_file(&temporary)))
+    }
+
+    /// Makes a link, in the place of any file or link that has its name.
+    pub(crate) fn link(&self, name: &OsStr, target: &Path, uid: u32, gid: u32) -> io::Result<()> {
+        let temporary = temporary_name(name);
+        self.remove_file(&temporary)?;
+        symlinkat(target, &self.0, temporary.as_os_str())?;
+        fchownat(
+            &self.0,
+            temporary.as_os_str(),
+            Some(uid.into()),
+            Some(gid.into()),
+            AtFlags::AT_SYMLINK_NOFOLLOW,
+        )?;
+        renameat(&self.0, temporary.as_os_str(), &self.0, name)?;
+        self.0.sync_all()
     }
 
     /// Sets the mode and the owner of this folder.
@@ -151,6 +165,12 @@ impl Folder {
         let flags = flags | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         openat(&self.0, name, flags, Mode::S_IRUSR | Mode::S_IWUSR).map(File::from)
     }
+}
+
+/// The name is always the same, so that a file that a killed run left behind is replaced. The dot keeps exports.d, sysctl.d
+/// and similar directories from reading the file.
+fn temporary_name(name: &OsStr) -> OsString {
+    OsString::from_iter([".".as_ref(), name, ".skep".as_ref()])
 }
 
 fn set_rights(file: &File, mode: u32, uid: u32, gid: u32) -> io::Result<()> {

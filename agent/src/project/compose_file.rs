@@ -1,14 +1,21 @@
-//! The compose file that skep writes into a project's folder. Its first line has the sum of the rest, so an edit shows.
+//! The compose file that skep writes for a project. Its first line has the sum of the rest, so an edit shows.
+//!
+//! It has the values of all variables. Containers, builds and git may read the project's folder, and containers may write
+//! there, so that folder has only a link to it.
 
+use std::collections::BTreeSet;
+use std::fs::{self, Permissions};
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
 
 use super::Home;
-use super::site::{self, fault};
+use super::site::{self, Site, fault};
 use crate::facts::projects::Projects;
+use crate::host::folder::{Folder, Missing};
 use crate::host::{Fault, Host};
 use crate::resource::file::sha256;
 
@@ -23,6 +30,8 @@ pub const OVERRIDES: [&str; 4] = [
 ];
 /// The user's own files get this after their names.
 pub const SET_ASIDE: &str = ".before-skep";
+/// Each project has a folder with its compose file here. Only the owner of the project's own folder can read that file.
+pub const PRIVATE: &str = "/var/lib/skep-compose";
 
 const HEADING: &str = "# Written by skep. Make your edits in the files that its inventory names. ";
 
@@ -37,25 +46,51 @@ pub enum ComposeFile {
     Users(Vec<PathBuf>),
     /// The text of skep with this sum.
     Written(String),
+    /// A text of skep in the folder itself, where an earlier skep has written it.
+    InFolder {
+        /// Whether that folder is a part of a git checkout.
+        is_in_git: bool,
+    },
     /// That of skep, with changes by hand in this file.
     Edited(PathBuf),
 }
 
 pub(super) fn read(host: &Host, home: &Home) -> Result<ComposeFile, Fault> {
-    let is_link = host.path(&home.compose_file).is_symlink();
-    let content = if is_link { None } else { site::read(host, home, &home.compose_file)? };
+    let content = content(host, home)?;
     let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
     let Some((sum, rest)) = text.strip_prefix(HEADING).and_then(|rest| rest.split_once('\n')) else {
         let mut users = beside(host, home, &[&USUAL[1..], &OVERRIDES].concat());
-        users.extend((is_link || content.is_some()).then(|| home.compose_file.clone()));
+        let is_users_link = host.path(&home.compose_file).is_symlink() && !is_linked(host, home);
+        users.extend((is_users_link || content.is_some()).then(|| home.compose_file.clone()));
         return Ok(if users.is_empty() { ComposeFile::Absent } else { ComposeFile::Users(users) });
     };
     if sum != sha256(rest.as_bytes()) {
         return Ok(ComposeFile::Edited(home.compose_file.clone()));
     }
-    Ok(beside(host, home, &OVERRIDES)
-        .pop()
-        .map_or_else(|| ComposeFile::Written(sum.to_owned()), ComposeFile::Edited))
+    if let Some(added) = beside(host, home, &OVERRIDES).pop() {
+        return Ok(ComposeFile::Edited(added));
+    }
+    if is_linked(host, home) {
+        return Ok(ComposeFile::Written(sum.to_owned()));
+    }
+    let is_in_git = home.folder().ancestors().any(|folder| host.path(folder.join(".git")).exists());
+    Ok(ComposeFile::InFolder { is_in_git })
+}
+
+/// Whether the compose file in the folder is skep's link.
+fn is_linked(host: &Host, home: &Home) -> bool {
+    host.path(&home.compose_file).read_link().is_ok_and(|target| target == host.path(home.private_file()))
+}
+
+/// The text of the compose file. None if there is none, or if it is another link than skep's.
+fn content(host: &Host, home: &Home) -> Result<Option<Vec<u8>>, Fault> {
+    if is_linked(host, home) {
+        host.read(home.private_file())
+    } else if host.path(&home.compose_file).is_symlink() {
+        Ok(None)
+    } else {
+        site::read(host, home, &home.compose_file)
+    }
 }
 
 /// Those of these files that exist, if Compose would find skep's file by itself.
@@ -66,32 +101,78 @@ fn beside(host: &Host, home: &Home, names: &[&str]) -> Vec<PathBuf> {
 
 pub(super) fn publish(host: &Host, home: &Home, text: &str) -> Result<(), Fault> {
     let sum = sha256(text.as_bytes());
-    loop {
-        match read(host, home)? {
-            ComposeFile::Users(paths) => paths.iter().try_for_each(|path| set_aside(&host.path(path)))?,
-            ComposeFile::Edited(path) => set_aside(&host.path(path))?,
-            ComposeFile::Written(there) if there == sum => return Ok(()),
-            ComposeFile::Written(_) | ComposeFile::Absent => break,
-        }
-    }
-    site::write(host, home, &home.compose_file, format!("{HEADING}{sum}\n{text}").as_bytes())
+    let in_the_way = match read(host, home)? {
+        ComposeFile::Written(there) if there == sum => return Ok(()),
+        ComposeFile::Written(_) | ComposeFile::InFolder { .. } | ComposeFile::Absent => BTreeSet::new(),
+        ComposeFile::Users(paths) => BTreeSet::from_iter(paths),
+        ComposeFile::Edited(path) => beside(host, home, &OVERRIDES).into_iter().chain([path]).collect(),
+    };
+    in_the_way.iter().try_for_each(|path| set_aside(host, home, path))?;
+    let text = format!("{HEADING}{sum}\n{text}");
+    write_with_link(host, home, &home.compose_file, &home.private_file(), text.as_bytes())
 }
 
-fn set_aside(path: &Path) -> Result<(), Fault> {
+/// Writes the file `private`, and makes `link` lead to it.
+fn write_with_link(
+    host: &Host,
+    home: &Home,
+    link: &Path,
+    private: &Path,
+    content: &[u8],
+) -> Result<(), Fault> {
+    let folder = Path::new(PRIVATE).join(&home.project);
+    let write = || {
+        let site = Site::open(host, home, link, Missing::Create)?;
+        let (uid, gid) = site.owner_of_folder()?;
+        fs::create_dir_all(host.path(&folder))?;
+        for own in [PRIVATE.as_ref(), folder.as_path()] {
+            fs::set_permissions(host.path(own), Permissions::from_mode(0o711))?;
+        }
+        Folder::open(&host.path(&folder))?.write(
+            private.file_name().unwrap_or_default(),
+            content,
+            0o600,
+            uid,
+            gid,
+        )?;
+        site.folder.link(&site.name, &host.path(private), uid, gid)
+    };
+    write().map_err(fault(link))
+}
+
+/// An edited file of skep has the variables too, so it becomes a private file.
+fn set_aside(host: &Host, home: &Home, path: &Path) -> Result<(), Fault> {
+    let free = free_name(host, path);
+    let text = if path == home.compose_file { content(host, home)? } else { None };
+    match text {
+        Some(text) if is_linked(host, home) || text.starts_with(HEADING.as_bytes()) => {
+            write_with_link(host, home, &free, &free_name(host, &home.private_file()), &text)
+        }
+        _ => fs::rename(host.path(path), host.path(free)).map_err(fault(path)),
+    }
+}
+
+fn free_name(host: &Host, path: &Path) -> PathBuf {
     let mut free = PathBuf::from(format!("{}{SET_ASIDE}", path.display()));
     let mut number = 1;
-    while free.symlink_metadata().is_ok() {
+    while host.path(&free).symlink_metadata().is_ok() {
         number += 1;
         free = format!("{}{SET_ASIDE}.{number}", path.display()).into();
     }
-    std::fs::rename(path, free).map_err(fault(path))
+    free
 }
 
+/// A file that the user has edited stays.
 pub(super) fn remove(host: &Host, home: &Home) -> Result<(), Fault> {
-    match read(host, home)? {
-        ComposeFile::Written(_) => host.remove_file(&home.compose_file),
-        _ => Ok(()),
+    if matches!(read(host, home)?, ComposeFile::Written(_) | ComposeFile::InFolder { .. }) {
+        host.remove_file(&home.compose_file)?;
     }
+    if !is_linked(host, home) {
+        host.remove_file(home.private_file())?;
+        // Earlier edits may be there too.
+        let _ = fs::remove_dir(host.path(Path::new(PRIVATE).join(&home.project)));
+    }
+    Ok(())
 }
 
 /// Why Compose refuses a text. None also if the node has yet to get Compose.

@@ -39,6 +39,9 @@ pub struct Version {
     pub owner: Option<Owner>,
     /// Whether no commit has it, so that `skep serve` cannot know it.
     pub is_untracked: bool,
+    /// The ID of the git checkout that has sent it, if another one would lack it or its mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checkout: Option<String>,
 }
 
 /// The user's files at the last deployment. It shows which side has changed a file since.
@@ -92,6 +95,11 @@ impl Version {
     /// Whether it is a folder.
     pub fn is_folder(&self) -> bool {
         self.sha256.is_empty()
+    }
+
+    /// Whether a clone would lack it, or give it another mode.
+    pub fn is_beyond_git(&self) -> bool {
+        self.is_untracked || ![0o644, 0o755].contains(&self.mode)
     }
 }
 

@@ -116,3 +116,31 @@ fn only_a_failed_probe_makes_a_container_unhealthy() {
         assert!(container.status.ends_with(end), "{}", container.status);
     }
 }
+
+#[test]
+fn the_folder_has_only_links_to_the_variables() {
+    let old = include_str!("../../../tests/fixtures/project/compose-in-folder.yaml");
+    let node = Node::with(&[("compose.yaml", old), (".git", "")]);
+    let state = || compose_file::read(&node.host, &node.home).unwrap();
+    let plain_files =
+        || fs::read_dir(node.path("")).unwrap().flatten().filter(|it| !it.path().is_symlink()).count();
+    assert_eq!(state(), ComposeFile::InFolder { is_in_git: true });
+    fs::remove_file(node.path(".git")).unwrap();
+    compose_file::publish(&node.host, &node.home, "sesame").unwrap();
+    assert_eq!((state(), plain_files()), (ComposeFile::Written(sha256(b"sesame")), 0));
+
+    // As `sed -i` does.
+    let edited = node.text("compose.yaml") + " and an edit";
+    fs::remove_file(node.path("compose.yaml")).unwrap();
+    fs::write(node.path("compose.yaml"), &edited).unwrap();
+    compose_file::publish(&node.host, &node.home, "barley").unwrap();
+    assert_eq!((node.text("compose.yaml.before-skep"), plain_files()), (edited, 0));
+
+    // A restore on another node brings only the link.
+    let private = node.host.path(node.home.private_file());
+    fs::remove_file(&private).unwrap();
+    assert_eq!(state(), ComposeFile::Absent);
+    compose_file::publish(&node.host, &node.home, "barley").unwrap();
+    compose_file::remove(&node.host, &node.home).unwrap();
+    assert!(!private.exists() && !node.path("compose.yaml").is_symlink());
+}

@@ -55,6 +55,8 @@ pub struct ProjectInput<'a> {
     pub catalog: Catalog,
     /// Why nothing is sent of some paths beside the compose file.
     pub unsent: BTreeMap<PathBuf, String>,
+    /// The real paths of those that are outside the user's repository.
+    pub outside: BTreeMap<PathBuf, PathBuf>,
     /// Why the node's Compose refuses the files.
     pub objection: Option<String>,
     /// The ports of the node's own programs.
@@ -108,6 +110,7 @@ impl<'a> ProjectInput<'a> {
             elsewhere: Vec::new(),
             catalog: Catalog::default(),
             unsent: BTreeMap::new(),
+            outside: BTreeMap::new(),
             objection: None,
             listeners: BTreeSet::new(),
             workloads: workloads::all(swarm, [], Some(inventory)),

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -17,6 +16,7 @@ use skep_stack::load::Project;
 use skep_stack::source::clean;
 use skep_watch::next_step::{Checkout, NextStep};
 
+use super::tracked::Tracked;
 use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
@@ -25,7 +25,7 @@ use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
 
 /// The output of git in the inventory's folder. None if it fails, or is not installed.
-fn git(inventory: &Inventory, arguments: &[&str]) -> Option<Vec<u8>> {
+pub(super) fn git(inventory: &Inventory, arguments: &[&str]) -> Option<Vec<u8>> {
     let mut git = Command::new("git");
     let output = git.current_dir(folder(inventory)?).args(arguments).stdin(Stdio::null()).output().ok()?;
     output.status.success().then_some(output.stdout)
@@ -36,7 +36,7 @@ pub(super) fn folder(inventory: &Inventory) -> Option<PathBuf> {
 }
 
 /// Whether the user runs skep in a checkout that has the inventory.
-fn is_checkout(run: &Run<'_>) -> bool {
+pub(super) fn is_checkout(run: &Run<'_>) -> bool {
     let name = run.inventory.path.file_name().and_then(OsStr::to_str);
     run.common.caller == Caller::User
         && name.is_some_and(|name| git(run.inventory, &["ls-files", "--error-unmatch", "--", name]).is_some())
@@ -147,44 +147,13 @@ pub(crate) async fn note_hosts(connections: Connections<'_>) {
 /// None if `skep serve` does not deploy the stack from this checkout.
 pub(super) fn untracked(run: &Run<'_>, (project, stack): &(Project, Stack)) -> Option<BTreeSet<PathBuf>> {
     let folder = folder(run.inventory)?;
-    let is_untracked = untracked_test(run, &stack.name)?;
+    if !is_served(run, &stack.name) {
+        return None;
+    }
+    let tracked = Tracked::of(run)?;
+    let is_untracked = |path: &PathBuf| path.is_file() && tracked.lacks(path);
     let files = project.files(stack).filter_map(|path| Some(clean(&std::path::absolute(path).ok()?)));
     Some(files.filter(is_untracked).filter_map(|path| relative(&path, &folder)).collect())
-}
-
-/// A function that says this of one absolute path.
-pub(super) fn untracked_test<'r>(
-    run: &'r Run<'_>,
-    stack: &str,
-) -> Option<impl Fn(&PathBuf) -> bool + use<'r>> {
-    if !is_served(run, stack) {
-        return None;
-    }
-    let Tracked { top, files } = run.tracked.get_or_init(|| tracked(run)).as_ref()?;
-    Some(move |path: &PathBuf| {
-        path.starts_with(top)
-            && path.canonicalize().is_ok_and(|real| real.is_file() && !files.contains(&real))
-    })
-}
-
-/// What git tracks in the user's checkout.
-pub(crate) struct Tracked {
-    top: PathBuf,
-    /// Their paths have no links.
-    files: BTreeSet<PathBuf>,
-}
-
-fn tracked(run: &Run<'_>) -> Option<Tracked> {
-    if !is_checkout(run) {
-        return None;
-    }
-    let folder = folder(run.inventory)?;
-    let way_up = String::from_utf8(git(run.inventory, &["rev-parse", "--show-cdup"])?).ok()?;
-    let top = clean(&folder.join(way_up.trim()));
-    let listed = git(run.inventory, &["ls-files", "-z", "--full-name", ":/"])?;
-    let real_top = top.canonicalize().ok()?;
-    let files = listed.split(|byte| *byte == 0).map(|name| real_top.join(OsStr::from_bytes(name))).collect();
-    Some(Tracked { top, files })
 }
 
 pub(super) fn relative(path: &Path, folder: &Path) -> Option<PathBuf> {

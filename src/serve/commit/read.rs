@@ -67,6 +67,7 @@ pub(super) async fn files(
     for named in &inventory.stacks {
         let (mut project, stack) = read_stack(&inventory, &named.name, checkout).await?;
         refuse_untracked(project.files(&stack), &folder, checkout, ledger)?;
+        refuse_files_of_manager(local::paths(&project, &inventory), &named.name, checkout)?;
         project.refuse_unset(SET_VARIABLE);
         project::told(&project, &Vec::from_iter(&project.problems), &common.printer())?;
         stacks.push((project, stack));
@@ -142,6 +143,14 @@ fn refuse_untracked<'p>(
     };
     Err(Failure::usage(format!("the commit does not have {name}, which the last `skep up` has read"))
         .help(format!("commit it, or write `files: [{name}]` under `serve`; if it is not needed, remove it; then run `skep up`")))
+}
+
+/// A link or `..` in a commit must not send the files of this node to a project.
+fn refuse_files_of_manager(paths: Vec<&Path>, stack: &str, checkout: &Checkout) -> Result<(), Failure> {
+    let outside = paths.into_iter().filter(|path| checkout.resolve(path).is_none());
+    let Some(real) = outside.flat_map(Path::canonicalize).next() else { return Ok(()) };
+    Err(Failure::usage(format!("{stack} would get {} of this node, which is outside the repository", real.display()))
+        .help("commit those files in the place of the link; to bind a folder of the project's node, write its absolute path"))
 }
 
 async fn inventory_path(

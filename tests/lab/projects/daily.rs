@@ -155,7 +155,7 @@ impl Home<'_> {
         );
         assert_eq!(shown.matches("[y/N]").count(), 1);
         self.answers(SECOND, "four", "newest");
-        let moved = format!("cd {FOLDER}; stat -c %u compose.yaml; stat -c %s data/large; rm data/large");
+        let moved = format!("cd {FOLDER}; stat -Lc %u compose.yaml; stat -c %s data/large; rm data/large");
         assert_eq!(self.bench.on(SECOND, &moved), "1000\n157286400\n");
         assert_eq!(self.bench.on(FIRST, "docker ps -aq"), "");
         self.run(&format!(
@@ -183,7 +183,7 @@ impl Home<'_> {
     fn is_at_home(&self, node: &str) {
         let by_hand = format!(
             "set -e; cd {FOLDER}; docker compose up -d; docker compose ps | grep home-web-1
-             docker compose logs | grep 'mosquitto version'; docker compose ls | grep ' {FOLDER}/compose.yaml$'"
+             docker compose logs | grep 'mosquitto version'; docker compose ls | grep '/home/compose.yaml$'"
         );
         self.restarts_nothing(node, || self.bench.on(node, &by_hand));
     }

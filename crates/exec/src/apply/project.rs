@@ -154,8 +154,11 @@ fn words(all: &[String]) -> String {
     Vec::from_iter(all.iter().map(|word| shell_word(word))).join(" ")
 }
 
+/// The arguments that follow `--file`. A container may replace the link in the project's folder, so they do not name it.
 fn compose_file(home: &Home) -> String {
-    shell_word(&home.compose_file.to_string_lossy())
+    let [file, folder] =
+        [&*home.private_file(), home.folder()].map(|path| shell_word(&path.to_string_lossy()));
+    format!("{file} --project-directory {folder}")
 }
 
 pub(crate) fn masked(line: &str, secrets: &[String]) -> String {

@@ -10,6 +10,7 @@ use skep_stack::compose::{self, Note, ProjectService, Storage};
 use skep_stack::listeners::Listener;
 use skep_stack::pins;
 use skep_stack::plan::advice;
+use skep_stack::project::Remembers;
 use skep_stack::project::health::RESOLVED;
 use skep_stack::project::parts;
 use skep_stack::workloads::Workload;
@@ -186,22 +187,47 @@ fn keeps_data_if_renamed(change: &ProjectChange, input: &ProjectInput<'_>, verdi
         return;
     }
     for new in change.shown.project.iter().flat_map(|project| &project.new_storage) {
-        let Some(key) = new.strip_prefix(stack.as_str()) else { continue };
-        let mut owners = input.on_node.storage.iter().filter_map(|old| old.strip_suffix(key));
-        let is_left = |owner: &&str| {
-            input.inventory.stacks.iter().all(|named| named.was.as_ref().unwrap_or(&named.name) != owner)
-        };
-        if key.starts_with('_')
-            && let Some(old) = owners.find(is_left)
-        {
+        let left =
+            if is_folder(new) { left_folder(change, input, new) } else { left_volume(stack, input, new) };
+        if let Some((old, data)) = left {
             let message = format!(
-                "{new} starts empty, and {} has {old}{key}, which no stack of the inventory has",
+                "{new} starts empty, and {} has {data}, which no stack of the inventory has",
                 change.node
             );
             let help = format!("if you have renamed that stack, write `was: {old}` under `stacks.{stack}`");
             verdict.warnings.push(advice(message, help).risking(DataRisk::Replaced));
         }
     }
+}
+
+fn has_left_inventory(stack: &str, input: &ProjectInput<'_>) -> bool {
+    input.inventory.stacks.iter().all(|named| named.was.as_ref().unwrap_or(&named.name) != stack)
+}
+
+/// A stack that has left the inventory, and its volume with the same key as the `new` one of `stack`.
+fn left_volume<'i>(stack: &str, input: &'i ProjectInput<'_>, new: &str) -> Option<(&'i str, &'i str)> {
+    let key = new.strip_prefix(stack).filter(|key| key.starts_with('_'))?;
+    let mut alike =
+        input.on_node.storage.iter().filter_map(|old| Some((old.strip_suffix(key)?, old.as_str())));
+    alike.find(|(owner, _)| has_left_inventory(owner, input))
+}
+
+/// A project that has left the inventory, and what it writes to at the same place of its folder as `new`.
+fn left_folder<'i>(
+    change: &ProjectChange,
+    input: &'i ProjectInput<'_>,
+    new: &str,
+) -> Option<(&'i str, &'i str)> {
+    let home = change.rollout()?.wanted.home()?;
+    let inner = Path::new(new).strip_prefix(home.folder()).ok()?;
+    input.on_node.containers.iter().find_map(|container| {
+        let (project, _) = container.place_in_compose()?;
+        let old = home.folder().with_file_name(project).join(inner);
+        let mut written =
+            container.mounts().filter(|mount| mount.is_writable()).filter_map(|mount| mount.source());
+        let source = written.find(|source| old == Path::new(source))?;
+        has_left_inventory(project, input).then_some((project, source))
+    })
 }
 
 fn awaits_restore(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {

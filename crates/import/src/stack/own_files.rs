@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use skep_agent::project::compose_file::PRIVATE;
 use skep_base::words::list;
 use skep_docker::{Spec, SwarmSnapshot, text};
 use skep_inventory::yaml::{self, Yaml};
@@ -82,7 +83,9 @@ impl Project<'_> {
         let paths = |list: Option<&str>| -> Result<Vec<_>, _> {
             let each = list.into_iter().flat_map(|list| list.split(','));
             each.map(|path| {
-                below(&folder, &folder.join(path))
+                // The folder has a link to the file that skep has written.
+                let link = Path::new(path).file_name().filter(|_| Path::new(path).starts_with(PRIVATE));
+                below(&folder, &folder.join(link.unwrap_or(path.as_ref())))
                     .ok_or_else(|| format!("{path} is not a plain path in {}", folder.display()))
             })
             .collect()

@@ -1,5 +1,7 @@
 //! Reads the files beside the user's compose file that the project binds, or builds from.
 
+pub mod dockerignore;
+mod secret_files;
 mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +14,8 @@ use skep_agent::project::folder::{Owner, Record, Version};
 use skep_agent::resource::tree::below;
 use skep_inventory::model::{Inventory, Placed, Stack};
 
-use self::walk::Walk;
+use self::secret_files::SecretFiles;
+use self::walk::{RULES, Walk, Walked};
 use super::parts::{self, is_below};
 use crate::compose::{Document, bind_on_node, local_folder};
 use crate::load::Project;
@@ -39,6 +42,14 @@ pub struct LocalFiles {
     pub paths: BTreeMap<PathBuf, PathBuf>,
     /// Why nothing is sent of some bound paths.
     pub unsent: BTreeMap<PathBuf, String>,
+    /// The paths in contexts that no build reads.
+    pub ignored: BTreeSet<PathBuf>,
+    /// The real paths of the bound paths and contexts that are outside the repository.
+    pub outside: BTreeMap<PathBuf, PathBuf>,
+    /// The paths whose owners and modes come from the inventory's `files`.
+    pub placed: BTreeSet<PathBuf>,
+    /// The ID of the user's git checkout, if they are in one.
+    pub checkout: Option<String>,
     /// Whose they are.
     pub source: Source,
 }
@@ -74,15 +85,22 @@ impl LocalFiles {
         let here = local_folder(stack);
         let for_compose = USUAL.iter().chain(&OVERRIDES).chain(&[".env"]).map(|name| here.join(name));
         let left_out = Vec::from_iter(for_compose.chain(stack.files.iter().map(|file| absolute(file))));
+        let secrets = &SecretFiles::of(inventory);
+        let own_folders = [repository(&here), repository(&absolute(&inventory.path).with_file_name(""))];
         for (root, local) in project.sources.beside.iter().filter(|(root, _)| used.contains(*root)) {
             if has_inventory(local, inventory) {
                 files.unsent.insert(root.clone(), "your inventory is in it".to_owned());
                 continue;
             }
-            let is_context = binds.iter().all(|bind| bind.path != *root);
-            match (Walk { top: local, left_out: &left_out, is_context, source }).run() {
-                Ok(found) => files.add(root, found),
+            let is_bound = binds.iter().any(|bind| bind.path == *root);
+            let rule_files = &if is_bound { Vec::new() } else { rule_files(root, local, project, document) };
+            match (Walk { top: local, left_out: &left_out, rule_files, secrets, source }).run() {
+                Ok(walked) => files.add(root, walked),
                 Err(why) => drop(files.unsent.insert(root.clone(), why)),
+            }
+            let real = real(local);
+            if !own_folders.iter().any(|own| real.starts_with(own)) {
+                files.outside.insert(root.clone(), real);
             }
         }
         for bind in binds.iter().filter(|bind| bind.is_volume && files.record.roots.contains(&bind.path)) {
@@ -100,8 +118,23 @@ impl LocalFiles {
         files
     }
 
-    fn add(&mut self, root: &Path, found: Vec<(String, PathBuf, Version)>) {
+    /// Notes what only the git checkout with this ID has. `is_untracked` takes a path of this computer.
+    pub fn note_checkout(&mut self, id: &str, is_untracked: impl Fn(&Path) -> bool) {
+        self.checkout = Some(id.to_owned());
+        for (path, version) in &mut self.record.files {
+            // A bound folder itself is never deleted, and `skep serve` may make it although no commit has it.
+            let is_bound_folder = version.is_folder() && self.record.roots.contains(path);
+            version.is_untracked =
+                !is_bound_folder && self.paths.get(path).is_some_and(|local| is_untracked(local));
+            if version.is_untracked || (version.is_beyond_git() && !self.placed.contains(path)) {
+                version.checkout = Some(id.to_owned());
+            }
+        }
+    }
+
+    fn add(&mut self, root: &Path, Walked { found, ignored }: Walked) {
         self.record.roots.insert(root.to_owned());
+        self.ignored.extend(ignored.iter().map(|name| below(root, name)));
         for (name, local, version) in found {
             self.paths.insert(below(root, &name), local);
             self.record.files.insert(below(root, &name), version);
@@ -120,6 +153,7 @@ impl LocalFiles {
             if !file.folder {
                 version.bytes = file.path.metadata().map_or(0, |file| file.len());
             }
+            self.placed.insert(below(&placed.to, &file.name));
             self.paths.insert(below(&placed.to, &file.name), file.path.clone());
             self.record.files.insert(below(&placed.to, &file.name), version);
         }
@@ -180,10 +214,33 @@ fn placed_for<'i>(stack: &'i Stack, inventory: &'i Inventory) -> impl Iterator<I
         .filter(|placed| stack.compose_on.as_ref().is_some_and(|node| placed.on.contains(node)))
 }
 
+/// The `.dockerignore` of each build that reads `root`, which is `local` on this computer.
+fn rule_files(root: &Path, local: &Path, project: &Project, document: &Document) -> Vec<PathBuf> {
+    let of_build = |paths: Vec<PathBuf>| {
+        let own = match &paths[..] {
+            [context, recipe, ..] if context == root => project.sources.beside.get(recipe),
+            _ => None,
+        };
+        let own = own.map(|recipe| PathBuf::from(format!("{}{RULES}", recipe.display())));
+        own.filter(|own| own.exists()).unwrap_or_else(|| local.join(RULES))
+    };
+    let builds = document.services().map(parts::contexts);
+    builds.filter(|paths| paths.iter().any(|path| path == root)).map(of_build).collect()
+}
+
+/// The top of the git checkout that has a folder, or else the folder itself.
+fn repository(folder: &Path) -> PathBuf {
+    let folder = real(folder);
+    folder.ancestors().find(|top| top.join(".git").exists()).unwrap_or(&folder).to_owned()
+}
+
 /// Such a folder has keys and passwords.
 fn has_inventory(local: &Path, inventory: &Inventory) -> bool {
-    let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| absolute(path));
     absolute(&inventory.path).starts_with(local) || real(&inventory.path).starts_with(real(local))
+}
+
+fn real(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| absolute(path))
 }
 
 fn absolute(path: &Path) -> PathBuf {

@@ -45,6 +45,8 @@ pub struct FilePlan {
     pub news: BTreeSet<PathBuf>,
     /// The files that stay as the node has them, and differ from the user's.
     pub kept: BTreeSet<PathBuf>,
+    /// The files that only another checkout has, and that stay on the node.
+    pub absent: BTreeSet<PathBuf>,
     /// The files that both sides have changed.
     pub conflicts: BTreeSet<PathBuf>,
     /// The record after the deployment.
@@ -134,10 +136,17 @@ impl Sides<'_> {
         let earlier = self.node.record.files.keys().chain(self.node.pending.keys());
         let paths = BTreeSet::from_iter(plan.record.files.keys().chain(earlier).cloned());
         for path in paths {
-            if is_below(&path, &plan.record.roots) && self.knows_users_side(&path) {
+            if !is_below(&path, &plan.record.roots) {
+                continue;
+            }
+            if self.knows_users_side(&path) {
                 self.compare_one(path, &mut plan);
+            } else if self.is_only_elsewhere(&path) {
+                plan.absent.insert(path);
             }
         }
+        // No image has these files, so none changes if they go.
+        plan.news.retain(|path| !self.is_ignored(path));
         plan
     }
 
@@ -148,33 +157,79 @@ impl Sides<'_> {
         record.roots = &(&record.roots | &self.local.record.roots) & &used;
         record.files.retain(|path, _| !self.knows_users_side(path));
         for (path, version) in &self.local.record.files {
-            let mut version = version.clone();
-            if let Some(last) = self.node.record.files.get(path)
-                && self.local.source == Source::Commit
-            {
-                let is_program = version.mode & 0o100 != 0;
-                version.owner = last.owner;
-                version.mode = match (is_program, last.mode & 0o100 != 0) {
-                    (true, false) => last.mode | (last.mode & 0o444) >> 2,
-                    (false, true) => last.mode & 0o666,
-                    _ => last.mode,
-                };
-            }
-            record.files.insert(path.clone(), version);
+            let last = self.node.record.files.get(path).filter(|_| self.local.source != Source::Node);
+            let next = last.map_or_else(|| version.clone(), |last| self.successor(path, version, last));
+            record.files.insert(path.clone(), next);
         }
         record.files.retain(|path, _| is_below(path, &record.roots));
         record
     }
 
-    /// A missing file was removed only if its bound folder is still there. A commit lacks what git does not track.
+    /// This computer's version of a file, with what it cannot know from the `last` one.
+    fn successor(&self, path: &Path, own: &Version, last: &Version) -> Version {
+        let mut next = own.clone();
+        let is_commit = self.local.source == Source::Commit;
+        let is_clone = self.local.checkout.is_some() && own.checkout.is_none() && last.checkout.is_some();
+        if is_commit || (is_clone && self.is_of_other_checkout(path, last)) {
+            next.owner = last.owner;
+            next.mode = match (own.mode & 0o100 != 0, last.mode & 0o100 != 0) {
+                (true, false) => last.mode | (last.mode & 0o444) >> 2,
+                (false, true) => last.mode & 0o666,
+                _ => last.mode,
+            };
+        }
+        // `git add` alone is no reason for a deployment.
+        let is_same = next.sha256 == last.sha256;
+        next.is_untracked |= is_same && last.is_untracked && !is_commit;
+        let is_unchanged = next.mode == last.mode && (is_same || own.checkout.is_none());
+        if next.is_beyond_git() && is_unchanged && last.checkout.is_some() {
+            next.checkout.clone_from(&last.checkout);
+        }
+        next
+    }
+
+    /// Whether another checkout has sent this version, and the user does not insist on this computer's.
+    fn is_of_other_checkout(&self, path: &Path, last: &Version) -> bool {
+        last.checkout != self.local.checkout && self.winners.ruling(path, false) != Ruling::Overwrite
+    }
+
+    /// Whether the user has a path, or has deleted it.
     fn knows_users_side(&self, path: &Path) -> bool {
+        self.local.record.files.contains_key(path)
+            || self.is_ignored(path)
+            || (self.is_missing(path) && !self.may_never_have_had(path))
+    }
+
+    /// A file is missing only if its bound folder is still there.
+    fn is_missing(&self, path: &Path) -> bool {
         let Record { roots, files } = &self.local.record;
-        let is_untracked =
-            self.node.record.files.get(path).is_some_and(|last| last.is_untracked || last.is_folder());
-        let is_hidden = is_untracked && self.local.source == Source::Commit;
         let present =
             roots.iter().filter(|root| files.contains_key(*root) || self.local.source == Source::Node);
-        files.contains_key(path) || (is_below(path, present) && !is_hidden && !roots.contains(path))
+        is_below(path, present) && !roots.contains(path)
+    }
+
+    /// A commit and a fresh clone lack what git does not track.
+    fn may_never_have_had(&self, path: &Path) -> bool {
+        self.node.record.files.get(path).is_some_and(|last| match self.local.source {
+            Source::Commit => last.is_untracked || last.is_folder(),
+            Source::User(_) => last.is_untracked && self.is_of_other_checkout(path, last),
+            Source::Node => false,
+        })
+    }
+
+    /// Whether the user should hear of a file that this computer cannot judge.
+    fn is_only_elsewhere(&self, path: &Path) -> bool {
+        let is_on_node = matches!(self.node.found.get(path), Some(Found::File(_)));
+        matches!(self.local.source, Source::User(_)) && is_on_node && self.is_missing(path)
+    }
+
+    /// Whether a path is only in one context, whose `.dockerignore` covers it.
+    fn is_ignored(&self, path: &Path) -> bool {
+        if !path.ancestors().any(|above| self.local.ignored.contains(above)) {
+            return false;
+        }
+        let roots = BTreeSet::from_iter(self.wanted.services().flat_map(parts::roots));
+        roots.iter().filter(|root| path.starts_with(root)).count() == 1
     }
 
     fn compare_one(&self, path: PathBuf, plan: &mut FilePlan) {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use skep_agent::project::folder::{FolderState, Found, Record, Version};
 use skep_docker::ConfigKind;
+use skep_inventory::SecretSource;
 use skep_inventory::model::Stack;
 
 use super::local::{LocalFiles, Source};
@@ -112,13 +113,63 @@ fn nothing_is_removed_that_this_computer_cannot_know() {
     assert_eq!(compare(commit, &node, &Winners::default()), "");
 }
 
+/// The files of `local`, in the git checkout with this ID. It tracks all but `key`.
+fn in_checkout(id: &str, files: &str, mode: u32) -> LocalFiles {
+    let mut local = local(files);
+    for (path, version) in &mut local.record.files {
+        version.mode = if version.is_folder() { 0o755 } else { mode };
+        local.paths.insert(path.clone(), path.clone());
+    }
+    local.note_checkout(id, |path| path.ends_with("key"));
+    local
+}
+
+#[test]
+fn a_fresh_clone_deletes_nothing_and_changes_no_mode_that_it_never_had() {
+    let node =
+        &FolderState { record: in_checkout("first", "f=1 key=1", 0o600).record, ..node(None, "f=1 key=1") };
+    let plan = |local: &LocalFiles, overwrite: &str| {
+        let winners = &Winners { keep: Vec::new(), overwrite: vec![overwrite.into()] };
+        (
+            compare(local, node, winners),
+            Sides { wanted: &document("volumes: ['/a:/a']"), local, node, winners }.compare(),
+        )
+    };
+    let clone = &in_checkout("clone", "f=1", 0o644);
+    let (words, FilePlan { record, absent, .. }) = plan(clone, "/a");
+    assert_eq!((words.as_str(), &record, json!(absent)), ("", &node.record, json!(["/a/key"])));
+    assert_eq!(plan(&in_checkout("clone", "f=1 key=1", 0o600), "/b").1.record, node.record);
+    let edited = plan(&in_checkout("clone", "f=2", 0o644), "/b").1;
+    assert_eq!(edited.record.files[Path::new("/a/f")].mode, 0o600);
+
+    assert_eq!(plan(clone, "/a/key").0, "remove key, restart");
+    assert_eq!(plan(clone, "/a/f").0, "put f, restart");
+    assert_eq!(plan(&in_checkout("clone", "", 0o644), "/b").0, "remove f, restart");
+    assert_eq!(plan(&in_checkout("first", "f=1", 0o644), "/b").0, "put f, remove key, restart");
+}
+
+#[test]
+fn a_file_that_no_build_reads_goes_without_a_restart() {
+    let node = &node(Some("f=1 key=1"), "f=1 key=1");
+    let local = &LocalFiles { ignored: ["/a/key".into()].into(), ..local("f=1") };
+    let plan = Sides { wanted: &document("build: {context: /a}"), local, node, winners: &Winners::default() }
+        .compare();
+    assert_eq!(
+        Vec::from_iter(plan.changes.iter().map(|it| (&*it.path, &it.version))),
+        [(Path::new("/a/key"), &None)]
+    );
+    assert!(plan.news.is_empty());
+}
+
 #[test]
 fn only_what_the_project_uses_is_sent() {
     let top = tempfile::tempdir().unwrap();
-    let text = "services: {web: {build: ., volumes: ['../shared:/a', '..:/b', '../links:/c']}}";
+    let text = "services: {web: {build: ., volumes: ['../shared:/a', '..:/b', '../links:/c', '../keys:/d', '../far:/e']}}";
     for (name, text) in [
         ("home/compose.yml", text),
-        ("home/.dockerignore", "**/cache\r\n/docs/\n!docs/kept\nDockerfile"),
+        ("home/.dockerignore", "**/cache\r\n/docs/\n!docs/kept\nDockerfile\n*.pem"),
+        ("home/tls.pem", ""),
+        ("vault/backup.pw", ""),
         ("home/.env", ""),
         ("home/.git/config", ""),
         ("home/Dockerfile", ""),
@@ -132,6 +183,9 @@ fn only_what_the_project_uses_is_sent() {
         fs::write(top.path().join(name), text).unwrap();
     }
     std::os::unix::fs::symlink("../password", top.path().join("links/out")).unwrap();
+    std::os::unix::fs::symlink("vault", top.path().join("keys")).unwrap();
+    let outside = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(outside.path(), top.path().join("far")).unwrap();
     let stack = Stack {
         name: "home".to_owned(),
         files: vec![top.path().join("home/compose.yml")],
@@ -143,7 +197,8 @@ fn only_what_the_project_uses_is_sent() {
     };
     let mut project = load(&Request { files: stack.files.clone(), ..Request::default() });
     bind_on_node(&mut project, &stack, &[]);
-    let mut inventory = skep_world::World::new("home").inventory;
+    let mut inventory = skep_world::World::new("home").manager("n1").inventory;
+    inventory.nodes[0].login.password = Some(SecretSource::File(top.path().join("vault/backup.pw")));
     inventory.path = top.path().join("cluster.yml");
     inventory.stacks = vec![stack];
     let local = LocalFiles::read(&project, &Document::of(&project, &[]), &inventory, Source::Commit);
@@ -153,7 +208,8 @@ fn only_what_the_project_uses_is_sent() {
         json!(files),
         json!(["/srv/home/.dockerignore", "/srv/home/Dockerfile", "/srv/home/docs/kept", "/srv/shared/file"])
     );
-    assert_eq!(json!(Vec::from_iter(local.unsent.keys())), json!(["/srv", "/srv/links"]));
+    assert_eq!(json!(Vec::from_iter(local.unsent.keys())), json!(["/srv", "/srv/keys", "/srv/links"]));
+    assert_eq!(json!(local.outside), json!({"/srv/far": outside.path().canonicalize().unwrap()}));
 }
 
 #[test]

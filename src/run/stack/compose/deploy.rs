@@ -26,6 +26,7 @@ use crate::run::image::resolve::Question;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::share_trials;
 use crate::run::options::Caller;
+use crate::run::stack::tracked::Tracked;
 use crate::run::stack::{project, served};
 
 /// Asks the node and the registries about a project.
@@ -143,11 +144,9 @@ impl<'a> Planner<'a> {
             if run.common.caller == Caller::User { Source::user_of(self.named) } else { Source::Commit };
         let mut local = LocalFiles::read(&self.read.0, document, self.inventory, source);
         if !local.paths.is_empty()
-            && let Some(is_untracked) = served::untracked_test(run, &self.named.name)
+            && let Some(tracked) = Tracked::of(run)
         {
-            for (path, version) in &mut local.record.files {
-                version.is_untracked = local.paths.get(path).is_some_and(&is_untracked);
-            }
+            local.note_checkout(&tracked.id, |path| tracked.lacks(path));
         }
         local
     }

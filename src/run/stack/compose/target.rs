@@ -149,6 +149,7 @@ impl Target<'_> {
         input.catalog = self.catalog(&change.unsure_data(on_node, &input.layout)).await;
         input.elsewhere = elsewhere.into_values().flatten().collect();
         input.unsent.clone_from(&local.unsent);
+        input.outside.clone_from(&local.outside);
         self.ask_about(&change, &mut input).await?;
         if !change.new_folders().is_empty() {
             input.hardware = Box::pin(hosts::hardware(connections, swarm)).await;

@@ -1,6 +1,7 @@
 //! The warnings about what stays on a purged host, each with its reason.
 
 use skep_agent::facts::projects::FOLDER;
+use skep_agent::project::compose_file::PRIVATE;
 use skep_agent::resource::footprint::Purpose;
 use skep_base::words::list;
 
@@ -23,12 +24,13 @@ pub(super) fn warnings(purge: &HostPurge<'_>) -> Vec<Finding> {
 fn projects(purge: &HostPurge<'_>) -> Option<Finding> {
     let node = &purge.node.name;
     purge.host.facts.surroundings.projects.notes.first()?;
-    let message =
-        format!("{FOLDER} stays on {node}: it has the secrets and configs that its Compose projects bind");
+    let message = format!(
+        "{FOLDER} stays on {node}, and so does {PRIVATE}: they have the secrets and variables of its Compose projects"
+    );
     Some(Finding::warning_of(
         node,
         message,
-        "`docker compose` works in each project's folder; delete both when you end a project",
+        "`docker compose` works in each project's folder; delete its folders in all three places when you end a project",
     ))
 }
 

@@ -8,6 +8,11 @@ use skep_agent::resource::file::sha256;
 use skep_agent::resource::tree::below;
 
 use super::Source;
+use super::dockerignore::Dockerignore;
+use super::secret_files::SecretFiles;
+
+/// The name of the file with the rules of a context. A Dockerfile may have its own, with this after its name.
+pub(super) const RULES: &str = ".dockerignore";
 
 const MOST_FILES: usize = 10_000;
 const MOST_BYTES: u64 = 256 << 20;
@@ -18,19 +23,29 @@ pub(super) struct Walk<'a> {
     pub(super) top: &'a Path,
     /// The files that only Compose reads.
     pub(super) left_out: &'a [PathBuf],
-    /// Whether only a build reads it.
-    pub(super) is_context: bool,
+    /// The `.dockerignore` of each build that reads it. Empty if a container binds it.
+    pub(super) rule_files: &'a [PathBuf],
+    pub(super) secrets: &'a SecretFiles,
     pub(super) source: Source,
 }
 
+/// What a walk has found, by the names below its top.
+#[derive(Default)]
+pub(super) struct Walked {
+    /// Each file and folder with its path.
+    pub(super) found: Vec<(String, PathBuf, Version)>,
+    /// The files and folders that no build reads.
+    pub(super) ignored: Vec<String>,
+}
+
 impl Walk<'_> {
-    /// The name below the top, the path and the version of each file and folder. The error says why none can be sent.
-    pub(super) fn run(&self) -> Result<Vec<(String, PathBuf, Version)>, String> {
+    /// The error says why nothing can be sent.
+    pub(super) fn run(&self) -> Result<Walked, String> {
+        let mut walked = Walked::default();
         if self.top.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
-            return Ok(Vec::new());
+            return Ok(walked);
         }
-        let mut all = Vec::new();
-        for (name, found) in self.list()? {
+        for (name, found) in self.list(&mut walked.ignored)? {
             let path = below(self.top, &name);
             let (mode, owner) = self.source.rights(&found);
             let mut version = Version { mode, owner, ..Version::default() };
@@ -39,35 +54,42 @@ impl Walk<'_> {
                 version.sha256 = sha256(&content);
                 version.bytes = content.len() as u64;
             }
-            all.push((name, path, version));
+            walked.found.push((name, path, version));
         }
-        Ok(all)
+        Ok(walked)
     }
 
     /// Follows the links that stay inside.
-    fn list(&self) -> Result<Vec<(String, fs::Metadata)>, String> {
+    fn list(&self, ignored: &mut Vec<String>) -> Result<Vec<(String, fs::Metadata)>, String> {
         let real = self.top.canonicalize().map_err(unreadable(self.top))?;
-        let rules =
-            if self.is_context { fs::read_to_string(self.top.join(".dockerignore")).ok() } else { None };
+        let rules = self.rule_files.iter().map(|path| read_rules(path)).collect::<Result<Vec<_>, _>>()?;
         let mut all = Vec::new();
         let mut open = vec![String::new()];
         let mut bytes = 0;
         while let Some(name) = open.pop() {
             let path = below(self.top, &name);
+            if is_ignored(&name, &path, &rules) {
+                ignored.push(name);
+                continue;
+            }
             if path.is_symlink() && !path.canonicalize().is_ok_and(|target| target.starts_with(&real)) {
                 return Err(format!("the link {} leads out of it", path.display()));
             }
             let found = path.metadata().map_err(unreadable(&path))?;
             if found.is_dir() {
-                let inside = self.names_in(&path)?.into_iter();
-                open.extend(inside.filter(|name| !is_ignored(name, rules.as_deref().unwrap_or_default())));
+                open.extend(self.names_in(&path)?);
             } else if !found.is_file() {
                 continue;
+            } else if self.secrets.has(&found) {
+                return Err(format!(
+                    "{} is a secret of your inventory",
+                    path.canonicalize().unwrap_or(path).display()
+                ));
             } else if found.len() > LARGEST_FILE {
                 return Err(format!("{} is larger than {} MiB", path.display(), LARGEST_FILE >> 20));
             }
             bytes += found.len();
-            if all.len() + open.len() > MOST_FILES || bytes > MOST_BYTES {
+            if all.len() >= MOST_FILES || bytes > MOST_BYTES {
                 return Err(format!("it has more than {MOST_FILES} files or {} MiB", MOST_BYTES >> 20));
             }
             all.push((name, found));
@@ -95,22 +117,19 @@ fn unreadable(path: &Path) -> impl Fn(io::Error) -> String {
     move |error| format!("{} cannot be read: {error}", path.display())
 }
 
-/// Whether a plain name in a `.dockerignore` leaves a path out for certain. The builder applies all its rules again.
-fn is_ignored(name: &str, rules: &str) -> bool {
-    let mut rules = rules.lines().map(str::trim);
-    let names_it = |rule: &str| match rule.strip_prefix("**/") {
-        Some(end) => !end.is_empty() && Path::new(name).ends_with(end),
-        None => plain(rule) == name,
-    };
-    let may_be_excepted = |rule: &str| {
-        let start = plain(rule).split(['*', '?', '[']).next().unwrap_or_default();
-        start.starts_with(name) || name.starts_with(start)
-    };
-    name != ".dockerignore"
-        && !rules.clone().filter_map(|rule| rule.strip_prefix('!')).any(may_be_excepted)
-        && rules.any(names_it)
+fn read_rules(path: &Path) -> Result<Dockerignore, String> {
+    if !path.exists() {
+        return Ok(Dockerignore::default());
+    }
+    let text = fs::read(path).map_err(unreadable(path))?;
+    Dockerignore::read(&String::from_utf8_lossy(&text))
+        .map_err(|line| format!("line {line} of {} is not a pattern", path.display()))
 }
 
-fn plain(rule: &str) -> &str {
-    rule.trim().trim_start_matches("./").trim_matches('/')
+/// Whether no build reads a path, or anything in it. The builder on the node needs the rules themselves.
+fn is_ignored(name: &str, path: &Path, of_builds: &[Dockerignore]) -> bool {
+    let ignores =
+        |rules: &Dockerignore| rules.excludes(name) && !(rules.may_include_below(name) && path.is_dir());
+    let is_needed = name.is_empty() || name.ends_with(RULES) || of_builds.is_empty();
+    !is_needed && of_builds.iter().all(ignores)
 }

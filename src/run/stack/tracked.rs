@@ -1,0 +1,51 @@
+//! Asks git what it tracks in the user's checkout.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use skep_agent::resource::file::sha256;
+use skep_stack::source::clean;
+
+use super::served::{folder, git, is_checkout};
+use crate::run::Run;
+
+/// What git tracks in the checkout that has the inventory.
+pub(crate) struct Tracked {
+    /// Differs for each clone, also for one in the place of another.
+    pub(super) id: String,
+    top: PathBuf,
+    /// The files and the folders above them. Their paths have no links.
+    paths: BTreeSet<PathBuf>,
+}
+
+impl Tracked {
+    /// None unless the user runs skep in a checkout.
+    pub(super) fn of<'r>(run: &'r Run<'_>) -> Option<&'r Self> {
+        run.tracked.get_or_init(|| Self::read(run)).as_ref()
+    }
+
+    fn read(run: &Run<'_>) -> Option<Self> {
+        if !is_checkout(run) {
+            return None;
+        }
+        let way_up = String::from_utf8(git(run.inventory, &["rev-parse", "--show-cdup"])?).ok()?;
+        let top = clean(&folder(run.inventory)?.join(way_up.trim()));
+        let listed = git(run.inventory, &["ls-files", "-z", "--full-name", ":/"])?;
+        let real_top = top.canonicalize().ok()?;
+        let mut paths = BTreeSet::new();
+        for name in listed.split(|byte| *byte == 0) {
+            paths.extend(Path::new(OsStr::from_bytes(name)).ancestors().map(|path| real_top.join(path)));
+        }
+        let own = top.join(".git").metadata().ok()?;
+        let id = sha256(format!("{} {:?}", own.ino(), own.created().ok()).as_bytes())[..16].to_owned();
+        Some(Self { id, top, paths })
+    }
+
+    /// Whether the checkout has this absolute path, and a clone would not.
+    pub(super) fn lacks(&self, path: &Path) -> bool {
+        path.starts_with(&self.top) && path.canonicalize().is_ok_and(|real| !self.paths.contains(&real))
+    }
+}
