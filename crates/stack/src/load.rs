@@ -156,6 +156,8 @@ struct Loader {
     scopes: BTreeMap<usize, Rc<Variables>>,
     /// The files that are being included, each by the one before it.
     chain: Vec<PathBuf>,
+    /// How many items of `include` were met.
+    includes: usize,
     /// The files that `extends` has named.
     bases: BTreeMap<PathBuf, Rc<Yaml>>,
     decrypt: Option<Decrypt>,

@@ -1,6 +1,7 @@
 //! Replaces variables in values: `$NAME` and `${NAME}`, with defaults (`:-`, `-`), alternatives (`:+`, `+`) and errors
 //! for missing values (`:?`, `?`). These may contain variables, too. `$$` is a dollar sign.
 
+use skep_agent::mask::is_secret_name;
 use skep_inventory::yaml::{Value, Yaml};
 use skep_inventory::{Diagnostic, Location};
 
@@ -25,9 +26,9 @@ pub(super) fn substitute(
     match &mut node.value {
         Value::Map(entries) => {
             let used = entries.iter_mut().filter(|entry| !entry.key.starts_with("x-"));
-            used.for_each(|entry| substitution.node(&mut entry.value));
+            used.for_each(|entry| substitution.node(&entry.key, &mut entry.value));
         }
-        _ => substitution.node(node),
+        _ => substitution.node("", node),
     }
     substitution.unset
 }
@@ -40,27 +41,39 @@ struct Substitution<'a> {
 }
 
 impl Substitution<'_> {
-    fn node(&mut self, node: &mut Yaml) {
+    fn node(&mut self, key: &str, node: &mut Yaml) {
         match &mut node.value {
             Value::Plain(text) | Value::Text(text) if text.contains('$') => {
-                let replaced = self.text(text, &node.place);
+                let replaced = self.text(key, text, &node.place);
                 // `${REPLICAS}` can still be a number: `scalar` reads numbers from text, too.
                 node.value = Value::Text(replaced);
             }
-            Value::List(items) => items.iter_mut().for_each(|item| self.node(item)),
-            Value::Map(entries) => entries.iter_mut().for_each(|entry| self.node(&mut entry.value)),
+            Value::List(items) => items.iter_mut().for_each(|item| self.node("", item)),
+            Value::Map(entries) => {
+                entries.iter_mut().for_each(|entry| self.node(&entry.key, &mut entry.value))
+            }
             _ => {}
         }
     }
 
-    fn text(&mut self, text: &str, place: &Location) -> String {
+    fn text(&mut self, key: &str, text: &str, place: &Location) -> String {
         let (replaced, faults) = expand(text, self.lookup);
         for fault in faults.into_iter().take(MAX_PROBLEMS) {
             let place = self.find(fault.written(), place);
-            if let VariableProblem::Unset { name, .. } = &fault {
-                self.unset.push((name.clone(), fault.clone().at(&place)));
-            }
-            self.problems.push(fault.at(&place));
+            let (name, problem) = match &fault {
+                VariableProblem::Unset { written, .. } if is_part_of_secret(written, key, text) => {
+                    let message =
+                        "a `$` in this secret begins a variable that is not set, so a part of it is lost";
+                    (
+                        Some("***".to_owned()),
+                        Diagnostic::warning(&place, message, "write `$$` for a dollar sign"),
+                    )
+                }
+                VariableProblem::Unset { name, .. } => (Some(name.clone()), fault.at(&place)),
+                _ => (None, fault.at(&place)),
+            };
+            self.unset.extend(name.map(|name| (name, problem.clone())));
+            self.problems.push(problem);
         }
         replaced
     }
@@ -76,6 +89,12 @@ impl Substitution<'_> {
             None => place.clone(),
         }
     }
+}
+
+/// Whether a variable is probably the end of a password, as in `PASSWORD: pa$word`. An item of a list has its key in its `text`.
+fn is_part_of_secret(written: &str, key: &str, text: &str) -> bool {
+    let (key, value) = if key.is_empty() { text.split_once('=').unwrap_or_default() } else { (key, text) };
+    is_secret_name(key) && !written.starts_with("${") && !value.starts_with(written)
 }
 
 /// A problem with a variable.

@@ -12,6 +12,9 @@ use crate::scalar;
 /// The longest chain of services that extend each other, or of files that include each other.
 const MAX_CHAIN: usize = 100;
 
+/// The most items of `include` in all files. A file counts each time that it is included.
+const MAX_INCLUDES: usize = 1000;
+
 const REMOVE_ONE: &str = "remove one of the references";
 
 impl Loader {
@@ -72,6 +75,14 @@ impl Loader {
         let Some(include) = root.take("include") else { return root };
         let mut base = Yaml::map(&root.place);
         for item in include.items() {
+            self.includes += 1;
+            if self.includes == MAX_INCLUDES + 1 {
+                let message = format!("the files have more than {MAX_INCLUDES} includes in all");
+                self.problems.push(Diagnostic::error(item, message, "include each file only once"));
+            }
+            if self.includes > MAX_INCLUDES {
+                break;
+            }
             match self.included(item) {
                 Ok(included) => base = merge("", base, included),
                 Err(problem) => self.problems.push(problem),

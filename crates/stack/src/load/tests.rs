@@ -176,3 +176,37 @@ fn files_with_variables_are_decrypted_and_all_files_are_named() {
     let names = project.files(&stack).filter_map(Path::file_name);
     assert_eq!(Vec::from_iter(names), [".env", "a.yml", "b.env", "c.env"]);
 }
+
+#[test]
+fn includes_that_double_at_each_level_are_refused() {
+    let folder = folder(&[("30.yml", "services: {a: {image: x}}")]);
+    for level in 0..30 {
+        let text = format!("include: [{0}.yml, {0}.yml]", level + 1);
+        fs::write(folder.path().join(format!("{level}.yml")), text).expect("written");
+    }
+    let problems = load(&request(&folder, &["0.yml"])).problems;
+    assert_eq!(
+        Vec::from_iter(problems.iter().map(|it| &it.message)),
+        ["the files have more than 1000 includes in all"]
+    );
+}
+
+#[test]
+fn no_message_shows_the_end_of_a_password_as_a_variable() {
+    let shown = |environment: &str| {
+        let text = format!("services:\n  a:\n    environment:\n      {environment}\n");
+        let mut project = Project::of_text(&text, BTreeMap::new());
+        let warning = project.sources.render(project.problems.iter(), false);
+        project.refuse_unset("set it");
+        assert!(!project.is_usable());
+        warning + &project.sources.render(project.problems.iter(), false)
+    };
+    for environment in ["DB_PASSWORD: ab$barley", "- DB_PASSWORD=ab$barley"] {
+        assert!(!shown(environment).contains("barley"), "{}", shown(environment));
+    }
+    for environment in
+        ["DB_PASSWORD: $barley", "- DB_PASSWORD=$barley", "DB_PASSWORD: a${barley}", "GRAIN: a$barley"]
+    {
+        assert!(shown(environment).contains("`barley` is not set"), "{environment}");
+    }
+}
