@@ -5,9 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
+use skep_agent::mask::masked;
 use skep_base::words::shortened;
 use skep_inventory::serve::GitRepository;
 use skep_plan::plan::serve::{KEY_REFUSED, with_places};
+use skep_view::report::printable;
 use tokio::process::Command;
 
 use super::{RUNTIME, STATE, installed};
@@ -65,7 +67,7 @@ pub(super) async fn fetch(repository: &GitRepository) -> Result<(String, String)
     }
     let commit = run(in_copy().args(["log", "-1", "--format=%H %s", FETCHED])).await?;
     let (id, subject) = commit.split_once(' ').unwrap_or((&commit, ""));
-    Ok((id.to_owned(), shortened(subject, 100).replace(char::is_control, "?")))
+    Ok((id.to_owned(), shortened(&printable(&masked(subject)), 100)))
 }
 
 async fn fetch_into_copy(repository: &GitRepository) -> Result<(), Failure> {

@@ -9,7 +9,7 @@ use skep_exec::data::old_copies;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_view::report::{Cell, Level, Printer, Table, Tone, finding};
+use skep_view::report::{Cell, Level, Printer, Table, Tone, finding, printable};
 use skep_volumes::Catalog;
 use skep_volumes::removal::{self, Item, Kind, Wanted};
 
@@ -117,7 +117,7 @@ async fn remove(flow: &Workflow<'_>, items: &[Item]) -> bool {
             return false;
         }
         match old_copies(&flow.fleet.sessions[node], &Request::Remove(found.name.clone())).await {
-            Ok(_) => printer.note(&format!("{node}: removed {}", found.name)),
+            Ok(_) => printer.note(&format!("{node}: removed {}", printable(&found.name))),
             Err(fault) => {
                 Failure::from(fault).print(&printer);
                 is_whole = false;

@@ -53,9 +53,7 @@ pub(crate) const USED: Check = Check {
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(deep) = case.deep else { return of_last_run(case.view) };
-    case.each(|subject| {
-        of_node(case.view, subject, deep).into_iter().map(|outcome| outcome.finding).collect()
-    })
+    case.each(|subject| of_node(case.view, subject, deep).into_iter().map(|outcome| outcome.finding))
 }
 
 /// What the same check has found after `skep up` changed a share.

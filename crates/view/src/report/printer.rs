@@ -1,10 +1,12 @@
 //! The one place that decides what is printed where, and how.
 //!
-//! Results go to stdout; progress and diagnosis to stderr.
+//! Results go to stdout; progress and diagnosis to stderr. A note or an error may quote a node or git, so none can command the
+//! terminal.
 
 use std::io::{self, IsTerminal, Write};
 
 use super::surface::Surface;
+use super::text::printable_with_layout;
 
 /// How much the user wants to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -124,13 +126,13 @@ impl Printer {
     /// Prints something that the user should know but did not ask for. Prints nothing with [`Verbosity::Quiet`].
     pub fn note(&self, text: &str) {
         if self.verbosity > Verbosity::Quiet {
-            write_line(&mut io::stderr().lock(), text);
+            write_line(&mut io::stderr().lock(), &printable_with_layout(text));
         }
     }
 
     /// Prints an error, at every verbosity.
     pub fn error(&self, text: &str) {
-        write_line(&mut io::stderr().lock(), text);
+        write_line(&mut io::stderr().lock(), &printable_with_layout(text));
     }
 }
 

@@ -32,6 +32,20 @@ pub fn printable(line: &str) -> String {
     without_escapes.chars().filter(|c| !c.is_control() && !is_invisible(*c)).collect()
 }
 
+/// Like [`printable`], for a text that skep has laid out. It keeps its line ends, tabs and colours.
+pub(super) fn printable_with_layout(text: &str) -> String {
+    let is_colour = |rest: &str| {
+        let parameters = rest.strip_prefix("\u{1b}[").unwrap_or_default();
+        parameters.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').starts_with('m')
+    };
+    let stays = |(at, c): &(usize, char)| match c {
+        '\n' | '\t' => true,
+        '\u{1b}' => is_colour(&text[*at..]),
+        _ => !c.is_control() && !is_invisible(*c),
+    };
+    text.char_indices().filter(stays).map(|(_, c)| c).collect()
+}
+
 /// Whether the character is invisible but changes how other text is shown: marks of writing direction, line separators,
 /// and characters without width.
 fn is_invisible(c: char) -> bool {
@@ -244,5 +258,12 @@ mod tests {
             let joined = wrap(&text, width).join(" ");
             prop_assert_eq!(joined.split_whitespace().collect::<Vec<_>>(), text.split_whitespace().collect::<Vec<_>>());
         }
+    }
+
+    #[test]
+    fn a_note_keeps_its_layout_and_cannot_command_the_terminal() {
+        let own = "\u{1b}[1;31merror\u{1b}[0m: a\n\tb";
+        assert_eq!(printable_with_layout(own), own);
+        assert_eq!(printable_with_layout("a\u{1b}[2J\u{1b}]0;x\u{7}\r\u{9b}b\u{202e}\u{1b}"), "a[2J]0;xb");
     }
 }
