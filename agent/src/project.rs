@@ -83,7 +83,8 @@ pub enum Request {
     KeepPlaced(BTreeMap<PathBuf, String>),
     /// Fails unless these volumes and folders have room for so many bytes.
     CheckRoom(Vec<(String, u64)>),
-
+    /// Fails if one of these paths leads through a link that a container may have made.
+    CheckLinks(Vec<PathBuf>),
     /// Makes the folder with this owner, unless it exists.
     MakeFolder(Home, folder::Owner),
     /// Prints an archive of a volume or folder, and no result. Each further byte of the input asks for one [`PIECE`].
@@ -119,6 +120,7 @@ pub(crate) fn run() -> io::Result<()> {
         Request::Placed(homes, paths) => json(placed::history(host, homes, paths)),
         Request::KeepPlaced(sums) => json(crate::resource::tree::note_written(host, sums)),
         Request::CheckRoom(sizes) => json(carry::check_room(host, sizes)),
+        Request::CheckLinks(paths) => json(carry::check_links(host, paths)),
         Request::MakeFolder(home, owner) => json(folder::make(host, home, *owner)),
         Request::Pack(name) => return carry::pack(host, name, &mut input, streams.output),
         Request::Unpack(name) => json(carry::unpack(host, name, &mut input)),

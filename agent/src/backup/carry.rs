@@ -33,6 +33,11 @@ pub(crate) fn check_room(host: &Host, volumes: &[(String, u64)]) -> Result<(), F
     disks.values().try_for_each(|(folder, bytes)| files::check_room(folder, *bytes))
 }
 
+/// A link moves as a link. If a service binds it, the engine of the other node follows it there.
+pub(crate) fn check_links(host: &Host, paths: &[PathBuf]) -> Result<(), Fault> {
+    paths.iter().try_for_each(|path| real_path(LocalEngine(host), path).map(drop))
+}
+
 /// Fails if tar cannot read a file, or if one changes meanwhile.
 pub(crate) fn pack(host: &Host, name: &str, requests: &mut impl Read, mut output: File) -> io::Result<()> {
     let path = idle_path(host, name).map_err(|fault| io::Error::other(fault.to_string()))?;

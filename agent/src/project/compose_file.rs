@@ -93,10 +93,15 @@ fn content(host: &Host, home: &Home) -> Result<Option<Vec<u8>>, Fault> {
     }
 }
 
-/// Those of these files that exist, if Compose would find skep's file by itself.
+/// Those of the [`usual_paths`] that exist.
 fn beside(host: &Host, home: &Home, names: &[&str]) -> Vec<PathBuf> {
+    usual_paths(home, names).into_iter().filter(|path| host.path(path).exists()).collect()
+}
+
+/// The paths of these files in the folder. Empty unless Compose would find skep's file by itself.
+fn usual_paths(home: &Home, names: &[&str]) -> Vec<PathBuf> {
     let names = if home.compose_file.ends_with(USUAL[0]) { names } else { &[] };
-    names.iter().map(|name| home.folder().join(name)).filter(|path| host.path(path).exists()).collect()
+    names.iter().map(|name| home.folder().join(name)).collect()
 }
 
 pub(super) fn publish(host: &Host, home: &Home, text: &str) -> Result<(), Fault> {
@@ -162,15 +167,26 @@ fn free_name(host: &Host, path: &Path) -> PathBuf {
     free
 }
 
-/// A file that the user has edited stays.
+/// A file that the user has edited stays. The user's own files get their names back.
 pub(super) fn remove(host: &Host, home: &Home) -> Result<(), Fault> {
     if matches!(read(host, home)?, ComposeFile::Written(_) | ComposeFile::InFolder { .. }) {
         host.remove_file(&home.compose_file)?;
+        bring_back(host, home)?;
     }
     if !is_linked(host, home) {
         host.remove_file(home.private_file())?;
         // Earlier edits may be there too.
         let _ = fs::remove_dir(host.path(Path::new(PRIVATE).join(&home.project)));
+    }
+    Ok(())
+}
+
+fn bring_back(host: &Host, home: &Home) -> Result<(), Fault> {
+    for path in usual_paths(home, &[USUAL, OVERRIDES].concat()) {
+        let aside = host.path(format!("{}{SET_ASIDE}", path.display()));
+        if aside.is_file() && !aside.is_symlink() && host.path(&path).symlink_metadata().is_err() {
+            fs::rename(aside, host.path(&path)).map_err(fault(&path))?;
+        }
     }
     Ok(())
 }

@@ -100,6 +100,8 @@ fn each_compose_file_of_the_user_is_kept() {
     compose_file::publish(&node.host, &node.home, "second").unwrap();
     let kept = ["compose.yaml.before-skep", "compose.override.yml.before-skep", "compose.yaml.before-skep.2"];
     assert_eq!(kept.map(|name| node.text(name)), ["own", "more", &edited]);
+    compose_file::remove(&node.host, &node.home).unwrap();
+    assert_eq!(["compose.yaml", "compose.override.yml"].map(|name| node.text(name)), ["own", "more"]);
 }
 
 #[test]

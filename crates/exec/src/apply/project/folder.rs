@@ -23,8 +23,8 @@ use skep_inventory::model::NodeName;
 use skep_stack::compose::Document;
 use skep_stack::convert::FileObject;
 use skep_stack::load::Project;
-use skep_stack::project::Remembers;
 use skep_stack::project::folder_file::FolderFile;
+use skep_stack::project::{Remembers, parts};
 
 use crate::apply::project::{Compose, ContainerLine, masked};
 use crate::apply::stack::Manager;
@@ -96,6 +96,8 @@ pub async fn carry(
     let running = old.running().await?;
     let copy = async {
         old.stop(&[]).await?;
+        let bound = wanted.services().flat_map(parts::roots).filter(|path| data.has(path));
+        ask::<()>(from, &Request::CheckLinks(bound.collect())).await?;
         for Moved { name, bytes, .. } in &data.moved {
             progress(&format!(
                 "copying {name} from {} to {}, {}",
