@@ -158,38 +158,6 @@ pub(super) fn links() {
     links_that_come_and_go(bench);
 }
 
-/// Turns a folder into a link and back, all the time: the bound one, one in it, and those that a restore fills.
-const SWAP: &str = r#"cd /data; mkdir -p uploads/inner; for n in $(seq 300); do echo mine >uploads/inner/$n; done
-while :; do
-    for folder in uploads uploads/inner uploads/inner uploads/inner uploads.skep-new/part/uploads/inner; do
-        mv -T $folder away && ln -s /opt/host $folder
-        sleep 0.002
-        [ ! -d away ] || { rm -rf $folder; mv -T away $folder; }
-    done 2>/dev/null
-done"#;
-
-/// No freeze stops the script, as none stops a container on another node that writes to a share.
-fn links_that_come_and_go(bench: &Bench) {
-    const OUTSIDE: &str = "find /opt/host* -printf '%p %C@\n' | sort";
-    const READ: &str = "find /opt/host -type f -amin -60";
-    bench
-        .on("n2", "for n in $(seq 300); do echo own >/opt/host/$n; done; touch -a -d 2000-01-01 /opt/host/*");
-    let before = bench.on("n2", OUTSIDE);
-    fs::write(bench.path_on("n2", "/root/swap"), SWAP.replacen("/data", &format!("{FOLDER}/data"), 1))
-        .unwrap();
-    bench.on("n2", "systemd-run --unit swap sh /root/swap");
-    for _ in 0..4 {
-        // Each may fail.
-        skep(bench, "volume backup --limit n2");
-        skep(bench, &format!("volume restore {FOLDER}/data/uploads"));
-    }
-    bench.on("n2", "systemctl is-active swap && systemctl stop swap");
-    assert_eq!(bench.on("n2", READ), "");
-    assert_eq!(bench.on("n2", OUTSIDE), before);
-    bench.on("n2", "cat /opt/host/1");
-    assert_eq!(bench.on("n2", READ), "/opt/host/1\n", "the disk notes each read");
-}
-
 /// The restore starts the project on the new files. The container that is not a part of it stays on the old ones.
 fn a_reader_keeps_its_files(bench: &Bench) {
     let pages = "docker exec home-b-1 cat /site/page; docker exec reader cat /site/page";
@@ -200,4 +168,45 @@ fn a_reader_keeps_its_files(bench: &Bench) {
     bench.on("n2", "docker restart -t 0 reader");
     skep(bench, "volume rm --old").exits(0).says("removed /opt/disk/compose.skep-old-");
     assert_eq!(bench.on("n2", pages), "a pagea page");
+}
+
+/// Exchanges each folder among its arguments with a link, all the time. The call is renameat2(2) with `RENAME_EXCHANGE`.
+const SWAP: &str = r#"my $renameat2 = `uname -m` =~ /x86/ ? 316 : 276;
+while (1) {
+    for my $folder (@ARGV) {
+        my $link = "$folder.link";
+        symlink("/opt/host", $link) if -d $folder && !-l $folder;
+        syscall($renameat2, -100, $folder, -100, $link, 2);
+    }
+    select(undef, undef, undef, 0.0005);
+}"#;
+
+/// No freeze stops the script, as none stops a container on another node that writes to a share.
+fn links_that_come_and_go(bench: &Bench) {
+    const OUTSIDE: &str = "find /opt/host* -printf '%p %C@\\n' | sort";
+    const READ: &str = "find /opt/host -type f -amin -60";
+    let uploads = format!("{FOLDER}/data/uploads");
+    bench.on(
+        "n2",
+        &format!(
+            "mkdir {uploads}/inner; for n in $(seq 500); do echo own >/opt/host/$n; echo mine >{uploads}/inner/$n; done
+             touch -a -d 2000-01-01 /opt/host/*"
+        ),
+    );
+    skep(bench, "volume backup").exits(0);
+    let before = bench.on("n2", OUTSIDE);
+    fs::write(bench.path_on("n2", "/root/swap"), SWAP).unwrap();
+    let (restore, backup) = (&*format!("volume restore {uploads}"), "volume backup --limit n2");
+    for (folder, command) in
+        [(".skep-new/part/uploads/inner", restore), ("/inner", backup), ("", backup), ("", restore)]
+    {
+        bench.on("n2", &format!("systemd-run --unit swap perl /root/swap {uploads}{folder}"));
+        // It may fail.
+        skep(bench, command);
+        bench.on("n2", "systemctl is-active swap && systemctl stop swap");
+        assert_eq!(bench.on("n2", READ), "", "{command}, {folder}");
+        assert!(bench.on("n2", OUTSIDE) == before, "{command}, {folder}");
+    }
+    bench.on("n2", "cat /opt/host/1");
+    assert_eq!(bench.on("n2", READ), "/opt/host/1\n", "the disk notes each read");
 }
