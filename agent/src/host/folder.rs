@@ -156,6 +156,12 @@ impl Folder {
         }
     }
 
+    /// Gives a file or a link another name in this folder.
+    pub(crate) fn rename(&self, old: &OsStr, new: &OsStr) -> io::Result<()> {
+        renameat(&self.0, old, &self.0, new)?;
+        self.0.sync_all()
+    }
+
     /// Removes an empty folder.
     pub(crate) fn remove_folder(&self, name: &OsStr) -> io::Result<()> {
         Ok(unlinkat(&self.0, name, UnlinkatFlags::RemoveDir)?)

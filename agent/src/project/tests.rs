@@ -146,3 +146,16 @@ fn the_folder_has_only_links_to_the_variables() {
     compose_file::remove(&node.host, &node.home).unwrap();
     assert!(!private.exists() && !node.path("compose.yaml").is_symlink());
 }
+
+#[test]
+fn a_link_and_a_large_file_are_overwritten_without_a_copy_and_come_back() {
+    let node = Node::with(&[("../outside", "host")]);
+    std::os::unix::fs::symlink("../outside", node.path("link")).unwrap();
+    fs::File::create(node.path("large")).unwrap().set_len(2 << 30).unwrap();
+    node.put(&[("link", "*"), ("large", "*")]).unwrap();
+    assert_eq!(["link", "large", "../outside"].map(|name| node.text(name)), ["new", "new", "host"]);
+    assert!(!node.path(write::REPLACED).exists());
+    write::undo(&node.host, &node.home).unwrap();
+    assert!(node.path("link").is_symlink());
+    assert_eq!(node.path("large").metadata().unwrap().len(), 2 << 30);
+}

@@ -11,12 +11,18 @@ use super::Home;
 use super::folder::{Found, JOURNALS, Owner, Version, find};
 use super::site::{self, Site, fault};
 use super::store::{JOURNAL, Store, content_name};
+use crate::backup::volume::REPLACED as OLD;
 use crate::host::folder::Missing;
 use crate::host::{Fault, Host, unix_ms};
 use crate::resource::file::sha256;
 
 /// The folder in a project's folder with the node's own versions that the user has overwritten.
 pub const REPLACED: &str = ".skep-replaced";
+
+/// The largest file that is copied there. A larger one, or a link, is renamed in its place.
+const LARGEST_COPY: u64 = 64 << 20;
+/// No file of the user is larger.
+const LARGEST_KNOWN: u64 = 256 << 20;
 
 /// What becomes of one path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +55,9 @@ pub enum Replaces {
 struct Entry {
     before: Option<Version>,
     after: Option<String>,
+    /// The new path of what was there, if the store has no copy of it. `before` is the user's version then.
+    #[serde(default)]
+    renamed: Option<PathBuf>,
 }
 
 /// What each changed path has had before the deployment under way. None if it was free.
@@ -74,14 +83,25 @@ pub(super) fn apply(host: &Host, home: &Home, changes: &[FileChange]) -> Result<
     let writer = Writer { host, home };
     let changes = with_journals_of_databases(changes);
     let mut journal = writer.journal()?;
-    let replaced = home.folder().join(REPLACED).join((unix_ms() / 1000).to_string());
+    let now = unix_ms() / 1000;
+    let replaced = home.folder().join(REPLACED).join(now.to_string());
+    let mut renames = Vec::new();
     for change in &changes {
         writer.check(change)?;
-        let before = writer.keep(change, &replaced)?;
-        let entry = journal.entry(change.path.clone()).or_insert(Entry { before, after: None });
+        let path = &change.path;
+        let renamed =
+            writer.cannot_copy(change)?.then(|| PathBuf::from(format!("{}{OLD}{now}", path.display())));
+        let before =
+            if renamed.is_some() { change.version.clone() } else { writer.keep(change, &replaced)? };
+        let entry = journal.entry(path.clone()).or_insert(Entry { before, after: None, renamed: None });
         entry.after = change.version.as_ref().map(|version| version.sha256.clone());
+        if let Some(new) = renamed {
+            entry.renamed = Some(new.clone());
+            renames.push((path, new));
+        }
     }
     writer.store().write(JOURNAL, serde_json::json!(journal).to_string().as_bytes())?;
+    renames.iter().try_for_each(|(old, new)| writer.rename(old, new))?;
     writer.write_all(&changes)
 }
 
@@ -89,11 +109,15 @@ pub(super) fn apply(host: &Host, home: &Home, changes: &[FileChange]) -> Result<
 pub(super) fn undo(host: &Host, home: &Home) -> Result<(), Fault> {
     let writer = Writer { host, home };
     let mut changes = Vec::new();
-    for (path, Entry { before, after }) in writer.journal()? {
+    for (path, Entry { before, after, renamed }) in writer.journal()? {
         let replaces = after.map_or(Replaces::Nothing, Replaces::Version);
         let change = FileChange { path, replaces, version: before, sets_rights: true, usual_owner: None };
-        if writer.is_as_expected(&change)? {
-            changes.push(change);
+        if !writer.is_as_expected(&change)? {
+            continue;
+        }
+        match renamed {
+            Some(old) => writer.rename(&old, &change.path)?,
+            None => changes.push(change),
         }
     }
     writer.write_all(&changes)
@@ -134,13 +158,30 @@ impl Writer<'_> {
     }
 
     fn is_as_expected(&self, FileChange { path, replaces, version, .. }: &FileChange) -> Result<bool, Fault> {
-        let found = find(self.host, self.home, path, |_| true).map_err(fault(path))?;
+        let found = find(self.host, self.home, path, |bytes| bytes <= LARGEST_KNOWN).map_err(fault(path))?;
         let is_done = |found: &Found| version.as_ref().is_some_and(|version| found.has(&version.sha256));
         Ok(found.is_none_or(|found| match replaces {
             Replaces::Nothing => is_done(&found),
             Replaces::Version(sha256) => found.has(sha256) || is_done(&found),
             Replaces::Anything => true,
         }))
+    }
+
+    /// Whether a change overwrites a link, or a file that is too large for the memory of a board.
+    fn cannot_copy(&self, FileChange { path, replaces, .. }: &FileChange) -> Result<bool, Fault> {
+        let Some((_, there)) = Site::find(self.host, self.home, path).map_err(fault(path))? else {
+            return Ok(false);
+        };
+        let can_copy = there.is_dir() || (there.is_file() && there.len() <= LARGEST_COPY);
+        Ok(*replaces == Replaces::Anything && !can_copy)
+    }
+
+    /// Both paths are in one folder. Does nothing if `old` does not exist.
+    fn rename(&self, old: &Path, new: &Path) -> Result<(), Fault> {
+        let Some((site, _)) = Site::find(self.host, self.home, old).map_err(fault(old))? else {
+            return Ok(());
+        };
+        site.folder.rename(&site.name, new.file_name().unwrap_or_default()).map_err(fault(old))
     }
 
     /// Saves what a change replaces, and returns its version.

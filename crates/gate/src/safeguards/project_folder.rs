@@ -46,19 +46,25 @@ fn suits_compose(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut
 fn overwrites_nothing(change: &ProjectChange, _: &ProjectInput<'_>, verdict: &mut Verdict) {
     let Some(files) = change.rollout().map(|rollout| &rollout.files) else { return };
     let node = &change.node;
-    if !files.conflicts.is_empty() {
+    if let Some(first) = files.conflicts.first() {
         let message = format!(
             "both you and {node} have changed {}",
             some_of(files.conflicts.iter().map(PathBuf::as_path))
         );
-        verdict.refusals.push(advice(message, choices(&files.conflicts)));
+        let read = format!(
+            "`skep ssh {node} sudo cat {}` prints the node's version",
+            typed_word(&first.to_string_lossy())
+        );
+        verdict.refusals.push(advice(message, format!("{read}; {}", choices(&files.conflicts))));
     }
     let lost = Vec::from_iter(
         files.changes.iter().filter(|it| it.replaces == Replaces::Anything).map(|it| &*it.path),
     );
     if !lost.is_empty() {
         let message = format!("{node} loses its own changes of {}", some_of(lost));
-        let help = format!("its versions stay in {REPLACED} of the project's folder");
+        let help = format!(
+            "its versions stay in {REPLACED} of the project's folder; a link or a large file is renamed"
+        );
         verdict.warnings.push(advice(message, help).risking(DataRisk::Replaced));
     }
 }
