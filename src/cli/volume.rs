@@ -153,7 +153,7 @@ pub(super) struct RestoreArgs {
     lost: Option<NodeName>,
     #[command(flatten)]
     backup: WhichBackup,
-    /// Only this file or folder; the services keep running, and what is there stays beside it
+    /// Only this file or folder; only a project that binds it restarts, and what is there stays beside it
     #[arg(long, value_parser = inner_path, conflicts_with_all = ["all", "into"])]
     path: Option<String>,
     /// The node that gets the volumes [default: the one that has them]

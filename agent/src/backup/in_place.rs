@@ -1,5 +1,6 @@
 //! Restores one file or folder into a volume, while its services keep running.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::exposed::real_path;
@@ -7,7 +8,7 @@ use super::files::{remove_all, rename, sync_disk};
 use super::freeze::{self, Freeze};
 use super::job::{self, Worker};
 use super::restic::escaped;
-use super::swap::Site;
+use super::swap::{Site, staying_in};
 use super::volume::{REPLACED, SHARE, STAGED, Volume};
 use super::{Source, now};
 use crate::host::Fault;
@@ -57,10 +58,17 @@ impl Worker<'_> {
         let mut parts = path.components().skip(1).peekable();
         let (mut from, mut to): (PathBuf, _) =
             (staging.join(parts.next().unwrap_or(std::path::Component::CurDir)), volume.path.clone());
+        let staying = |folder: &Path| {
+            let all = staying_in(volume).into_iter().map(|inner| volume.path.join(inner));
+            Vec::from_iter(all.filter_map(|path| Some(path.strip_prefix(folder).ok()?.to_owned())))
+        };
         while let Some(part) = parts.next() {
             (from, to) = (from.join(part), to.join(part));
             match to.symlink_metadata() {
                 Ok(there) if there.is_dir() && parts.peek().is_some() => continue,
+                Ok(there) if there.is_dir() && from.is_dir() && !staying(&to).is_empty() => {
+                    return self.put_around(&from, &to, &staying(&to));
+                }
                 Ok(_) if from.symlink_metadata().is_ok() => {
                     let old = PathBuf::from(format!("{}{REPLACED}{}", to.display(), now()));
                     rename(&to, &old)?;
@@ -71,5 +79,14 @@ impl Worker<'_> {
             return rename(&from, &to);
         }
         Ok(())
+    }
+
+    /// The paths that are `staying` in a folder have backups of their own, so the restored one lacks their data.
+    fn put_around(&self, from: &Path, to: &Path, staying: &[PathBuf]) -> Result<(), Fault> {
+        let site = Site::Path(to.to_owned());
+        site.clear_around(staying)?
+            .iter()
+            .for_each(|old| self.report(&format!("what was there is in {old}")));
+        site.fill_around(from, &BTreeMap::new(), staying)
     }
 }

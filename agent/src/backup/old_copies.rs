@@ -74,31 +74,31 @@ fn list(host: &Host, folders: &BTreeSet<String>, table: &[Row]) -> Answer {
             });
         }
     };
-    let may_be_read = |name: &&String| is_local(table, name) && real_path(engine, name.as_ref()).is_ok();
-    let mut places = Vec::from_iter(folders.iter().filter(may_be_read).map(|name| (name, Path::new(name))));
+    let local = folders.iter().filter(|name| is_local(table, name));
+    let mut places =
+        Vec::from_iter(local.filter_map(|name| Some((name, real_path(engine, name.as_ref()).ok()?))));
     for volume in &volumes {
         if volume.kind == VolumeKind::Local {
             add(&volume.name, &volume.path, Some(&volume.name));
-            places.push((&volume.name, &volume.path));
+            places.push((&volume.name, real_path(engine, &volume.path)?));
         } else if volume.kind == VolumeKind::SetAside {
             add(&volume.name, &volume.path, volume.name.split(".skep-").next());
         }
     }
     // The innermost folder comes first.
     for (of, place) in places.into_iter().rev() {
-        set_aside_at(place, table).iter().for_each(|path| add(&path.to_string_lossy(), path, Some(of)));
+        set_aside_at(&place, table).iter().for_each(|path| add(&path.to_string_lossy(), path, Some(of)));
     }
     Holding::read(host).set_aside.iter().for_each(|path| add(path, path.as_ref(), None));
     Ok(all)
 }
 
-/// The replaced files beside a folder, and at any depth in it.
-fn set_aside_at(folder: &Path, table: &[Row]) -> Vec<PathBuf> {
-    let real = folder.canonicalize().unwrap_or(folder.to_owned());
+/// The replaced files beside a folder, and at any depth in it. Its path has no links.
+fn set_aside_at(real: &Path, table: &[Row]) -> Vec<PathBuf> {
     let start = format!("{}{REPLACED}", real.display());
-    let mut open = entries(real.parent().unwrap_or(&real));
+    let mut open = entries(real.parent().unwrap_or(real));
     open.retain(|path| path.to_string_lossy().starts_with(&start));
-    open.extend(entries(&real));
+    open.extend(entries(real));
     let mut found = Vec::new();
     while let Some(path) = open.pop() {
         if is_replaced(&path) {

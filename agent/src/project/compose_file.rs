@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::io::Write;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -46,6 +46,8 @@ pub enum ComposeFile {
     Users(Vec<PathBuf>),
     /// The text of skep with this sum.
     Written(String),
+    /// A text of skep that the owner of the folder cannot read, because that has changed.
+    OfFormerOwner,
     /// A text of skep in the folder itself, where an earlier skep has written it.
     InFolder {
         /// Whether that folder is a part of a git checkout.
@@ -71,7 +73,13 @@ pub(super) fn read(host: &Host, home: &Home) -> Result<ComposeFile, Fault> {
         return Ok(ComposeFile::Edited(added));
     }
     if is_linked(host, home) {
-        return Ok(ComposeFile::Written(sum.to_owned()));
+        let owner = |path: &Path| host.path(path).metadata().ok().map(|it| it.uid());
+        let is_readable = owner(home.folder()) == owner(&home.private_file());
+        return Ok(if is_readable {
+            ComposeFile::Written(sum.to_owned())
+        } else {
+            ComposeFile::OfFormerOwner
+        });
     }
     let is_in_git = home.folder().ancestors().any(|folder| host.path(folder.join(".git")).exists());
     Ok(ComposeFile::InFolder { is_in_git })
@@ -108,7 +116,10 @@ pub(super) fn publish(host: &Host, home: &Home, text: &str) -> Result<(), Fault>
     let sum = sha256(text.as_bytes());
     let in_the_way = match read(host, home)? {
         ComposeFile::Written(there) if there == sum => return Ok(()),
-        ComposeFile::Written(_) | ComposeFile::InFolder { .. } | ComposeFile::Absent => BTreeSet::new(),
+        ComposeFile::Written(_)
+        | ComposeFile::OfFormerOwner
+        | ComposeFile::InFolder { .. }
+        | ComposeFile::Absent => BTreeSet::new(),
         ComposeFile::Users(paths) => BTreeSet::from_iter(paths),
         ComposeFile::Edited(path) => beside(host, home, &OVERRIDES).into_iter().chain([path]).collect(),
     };
@@ -169,7 +180,10 @@ fn free_name(host: &Host, path: &Path) -> PathBuf {
 
 /// A file that the user has edited stays. The user's own files get their names back.
 pub(super) fn remove(host: &Host, home: &Home) -> Result<(), Fault> {
-    if matches!(read(host, home)?, ComposeFile::Written(_) | ComposeFile::InFolder { .. }) {
+    if matches!(
+        read(host, home)?,
+        ComposeFile::Written(_) | ComposeFile::OfFormerOwner | ComposeFile::InFolder { .. }
+    ) {
         host.remove_file(&home.compose_file)?;
         bring_back(host, home)?;
     }

@@ -35,6 +35,7 @@ pub use self::rollout::Rollout;
 use crate::Wish;
 use crate::safeguards::project_files::OF_PROJECTS;
 use crate::safeguards::project_folder::OF_FOLDERS;
+use crate::safeguards::project_secrets::OF_SECRETS;
 use crate::{Decision, Forecast, GateInput, Subject, Verdict};
 
 /// What the safeguards judge the plan of a project by.
@@ -57,6 +58,8 @@ pub struct ProjectInput<'a> {
     pub unsent: BTreeMap<PathBuf, String>,
     /// The real paths of those that are outside the user's repository.
     pub outside: BTreeMap<PathBuf, PathBuf>,
+    /// The files of variables and secrets in bound folders and contexts.
+    pub private: BTreeSet<PathBuf>,
     /// Why the node's Compose refuses the files.
     pub objection: Option<String>,
     /// The ports of the node's own programs.
@@ -111,6 +114,7 @@ impl<'a> ProjectInput<'a> {
             catalog: Catalog::default(),
             unsent: BTreeMap::new(),
             outside: BTreeMap::new(),
+            private: BTreeSet::new(),
             objection: None,
             listeners: BTreeSet::new(),
             workloads: workloads::all(swarm, [], Some(inventory)),
@@ -206,7 +210,7 @@ impl ProjectChange {
     /// Lets the safeguards judge it.
     pub fn decide(&self, input: &ProjectInput<'_>) -> Decision<Self> {
         let mut verdict = Verdict::default();
-        for judge in OF_PROJECTS.iter().chain(&OF_FOLDERS) {
+        for judge in OF_PROJECTS.iter().chain(&OF_FOLDERS).chain(&OF_SECRETS) {
             judge(self, input, &mut verdict);
         }
         Decision::of(self, verdict, &GateInput::new(input.swarm, input.layout.clone(), &BTreeMap::new()))

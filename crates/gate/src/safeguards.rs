@@ -17,6 +17,7 @@ mod placed_files;
 pub(crate) mod ports;
 pub(crate) mod project_files;
 pub(crate) mod project_folder;
+pub(crate) mod project_secrets;
 mod projects;
 mod replaced_data;
 mod start_first;

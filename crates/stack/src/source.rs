@@ -18,6 +18,8 @@ pub struct Sources {
     pub(super) asked: BTreeSet<PathBuf>,
     /// The paths beside them that a project binds or builds from, by their paths on its node.
     pub(super) beside: BTreeMap<PathBuf, PathBuf>,
+    /// Those that have variables.
+    pub(super) of_variables: BTreeSet<PathBuf>,
     /// The variables that they use and that are not set, each with its warning.
     pub(super) unset: Vec<(String, Diagnostic)>,
 }

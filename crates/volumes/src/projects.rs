@@ -45,13 +45,14 @@ impl Catalog {
         self.projects_with(node, volumes).iter().map(steps).unzip()
     }
 
-    /// The paths that the projects of a node bind, and that a restore of this unbound folder replaces.
-    pub(super) fn replaced_with(&self, node: &NodeName, folder: &str) -> Vec<String> {
+    /// The paths that the projects of a node bind, and that are replaced if this `part` of a folder is restored.
+    pub(super) fn replaced_with(&self, node: &NodeName, folder: &str, part: &str) -> Vec<String> {
         let left_out =
             self.entry(node, folder).and_then(|entry| entry.left_out.as_deref()).unwrap_or_default();
         let is_replaced = |path: &Path| {
-            path.strip_prefix(folder)
-                .is_ok_and(|inner| !left_out.iter().any(|other| inner.starts_with(other)))
+            path.strip_prefix(folder).is_ok_and(|inner| {
+                inner.starts_with(part) && !left_out.iter().any(|other| inner.starts_with(other))
+            })
         };
         let projects = self.projects_with(node, &[folder.to_owned()]);
         projects

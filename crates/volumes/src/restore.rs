@@ -90,10 +90,13 @@ pub fn part(catalog: &Catalog, (Route { volume, of, on }, snapshot): &Backup, pa
         return Plan::refused(vec![refusal]);
     }
     let of = snapshot.repository.as_ref().unwrap_or(of).clone();
+    // A container would keep the replaced files.
+    let (stop, start) =
+        catalog.around_projects(on, &catalog.replaced_with(on, volume, path.trim_start_matches('/')));
     let path = format!("{}{path}", snapshot.top);
     let action =
         BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(catalog.now), path };
-    Plan::of(PhaseName::Backup, vec![step(on, action)])
+    Plan::of(PhaseName::Backup, [vec![step(on, action)], stop, start].concat())
 }
 
 /// Whether a part copies a volume that an earlier part had to restore.
@@ -141,7 +144,7 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
     }
     if catalog.is_unbound(first) {
         // A container would keep the replaced files.
-        let (stop, start) = catalog.around_projects(on, &catalog.replaced_with(on, first));
+        let (stop, start) = catalog.around_projects(on, &catalog.replaced_with(on, first, ""));
         return Ok([fetches, stop, swaps, start].concat());
     }
     let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();

@@ -35,9 +35,10 @@ pub(super) fn secrets() {
     set_mode(bench, "home/settings", 0o600);
     bench.inventory(&NODES[..1], "stacks: {home: {files: [home/compose.yaml], compose_on: n1}}\n");
     make_checkout(bench);
-    bench.on("n1", &format!("install -d -o 1000 {FOLDER}"));
     skep(bench, "up").exits(0).never("marked");
     let before = bench.on("n1", STARTS);
+    bench.on("n1", &format!("chown -R 1000 {FOLDER}"));
+    skep(bench, "up").exits(0);
     has_no_secret(bench);
 
     // As an earlier skep has left it.
@@ -140,6 +141,7 @@ pub(super) fn links() {
     let restore = &format!("volume restore {FOLDER}/data/uploads");
     let in_a = |script: &str| bench.on("n2", &format!("docker exec -w /data home-a-1 sh -c '{script}'"));
     in_a("busybox mv uploads real; busybox ln -s /opt/host uploads");
+    let before = bench.on("n2", STARTS);
     for refused in [skep(bench, "volume backup"), skep(bench, restore), run_on("n1")] {
         let refused = refused.exits(1);
         let all = Vec::from_iter(
@@ -149,12 +151,14 @@ pub(super) fn links() {
     }
     assert_eq!(bench.on("n2", "cd /opt; find host*; cat host/file"), "host\nhost/file\nown\n");
     assert_eq!(bench.on("n1", "grep -rsx own /srv/compose || true"), "");
+    assert_eq!(bench.on("n2", STARTS), before);
     in_a("busybox rm uploads; busybox mv real uploads");
     run_on("n2").exits(0);
     skep(bench, restore).exits(0);
     assert_eq!(bench.on("n2", "docker exec home-b-1 cat /uploads/rows"), "first\n");
 
     a_reader_keeps_its_files(bench);
+    a_part_comes_back_around_the_data(bench);
     links_that_come_and_go(bench);
 }
 
@@ -168,6 +172,13 @@ fn a_reader_keeps_its_files(bench: &Bench) {
     bench.on("n2", "docker restart -t 0 reader");
     skep(bench, "volume rm --old").exits(0).says("removed /opt/disk/compose.skep-old-");
     assert_eq!(bench.on("n2", pages), "a pagea page");
+}
+
+fn a_part_comes_back_around_the_data(bench: &Bench) {
+    bench.on("n2", &format!("cd {FOLDER}; printf bad >site/page; printf newest >data/uploads/rows"));
+    skep(bench, "volume restore /srv/compose --path home").exits(0).prints("stop the project home");
+    skep(bench, "volume rm --old").exits(0).never("removed /srv/");
+    assert_eq!(bench.on("n2", "docker exec home-b-1 cat /site/page /uploads/rows"), "a pagenewest");
 }
 
 /// Exchanges each folder among its arguments with a link, all the time. The call is renameat2(2) with `RENAME_EXCHANGE`.

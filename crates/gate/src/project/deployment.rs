@@ -179,7 +179,10 @@ impl<'a> Deployment<'a> {
     fn publishes(&self, keeps_containers: bool) -> bool {
         let mut containers = self.on_node.of_project(self.wanted.name()).into_values().flatten();
         match &self.on_node.folder.compose_file {
-            ComposeFile::Absent | ComposeFile::Written(_) | ComposeFile::InFolder { .. } => true,
+            ComposeFile::Absent
+            | ComposeFile::Written(_)
+            | ComposeFile::OfFormerOwner
+            | ComposeFile::InFolder { .. } => true,
             ComposeFile::Users(_) => {
                 !keeps_containers || containers.any(|one| one.labels().get(VERSION_LABEL).is_some())
             }

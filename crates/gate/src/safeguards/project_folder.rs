@@ -6,8 +6,7 @@ use skep_agent::backup::folders::{is_folder, rule_for};
 use skep_agent::project::compose_file::{ComposeFile, SET_ASIDE};
 use skep_agent::project::folder::FolderState;
 use skep_agent::project::write::{REPLACED, Replaces};
-use skep_base::words::{list, typed_word};
-use skep_docker::Container;
+use skep_base::words::typed_word;
 use skep_inventory::model::NodeName;
 use skep_plan::checks::partly_shared::{PartlyShared, help_with_mount, mounted_elsewhere};
 use skep_plan::cluster::{DataRisk, Finding};
@@ -21,16 +20,15 @@ use skep_volumes::ADD_BACKUP;
 use crate::Verdict;
 use crate::project::{ProjectChange, ProjectInput};
 
-pub(crate) const OF_FOLDERS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 11] = [
+pub(crate) const OF_FOLDERS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 10] = [
     suits_compose,
     overwrites_nothing,
     names_differences,
     names_absent_files,
+    names_former_modes,
     keeps_compose_files,
-    names_exposed_variables,
     names_lost_edits,
     names_unsent,
-    names_files_from_outside,
     has_bound_files,
     has_backups,
 ];
@@ -107,33 +105,19 @@ fn names_absent_files(change: &ProjectChange, _: &ProjectInput<'_>, verdict: &mu
     verdict.warnings.push(advice(message, help));
 }
 
-/// An earlier skep has written the compose file into the folder itself.
-fn names_exposed_variables(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
-    let ComposeFile::InFolder { is_in_git } = input.on_node.folder.compose_file else { return };
-    let Some((rollout, home)) = change.rollout().and_then(|it| Some((it, it.wanted.home()?))) else { return };
-    let file = &home.compose_file;
-    let binds_it = |container: &&Container| {
-        container
-            .mounts()
-            .filter_map(|mount| mount.source())
-            .any(|source| is_folder(source) && file.starts_with(source))
-    };
-    let containers = input.on_node.containers.iter().filter(binds_it);
-    let mut readers = Vec::from_iter(containers.map(|container| container.name().to_owned()));
-    let builds =
-        rollout.wanted.services().filter(|service| parts::is_below(file, &parts::contexts(*service)));
-    readers.extend(builds.map(|service| format!("the build of {}", service.name())));
-    readers.extend(is_in_git.then(|| "git".to_owned()));
-    if !readers.is_empty() {
-        let message = format!(
-            "{} on {} has had the values of all variables, where {} could read them; this plan takes them away",
-            file.display(),
-            change.node,
-            list(&readers)
-        );
-        let help = "change the passwords of this project if they may have been served, built into an image or committed";
-        verdict.warnings.push(advice(message, help));
-    }
+fn names_former_modes(change: &ProjectChange, _: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let Some(paths) = change.rollout().map(|rollout| &rollout.files.former_modes) else { return };
+    let Some(first) = paths.first() else { return };
+    let message = format!(
+        "{} keeps the mode that you have given to {}; you or git have changed that here",
+        change.node,
+        some_of(paths.iter().map(PathBuf::as_path))
+    );
+    let help = format!(
+        "set it again with `chmod`; or `skep up --overwrite {}` sends the new mode",
+        typed_word(&first.to_string_lossy())
+    );
+    verdict.warnings.push(advice(message, help));
 }
 
 fn keeps_compose_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
@@ -190,31 +174,17 @@ fn names_lost_edits(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &
 fn names_unsent(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
     let Some((rollout, home)) = change.rollout().and_then(|it| Some((it, it.wanted.home()?))) else { return };
     let used = Vec::from_iter(rollout.wanted.services().flat_map(parts::roots));
+    let contexts = Vec::from_iter(rollout.wanted.services().flat_map(parts::contexts));
     for (path, why) in input.unsent.iter().filter(|(path, _)| used.contains(path)) {
         let message = format!("skep does not send your files for {}, because {why}", path.display());
         let FolderState { found, record, .. } = &input.on_node.folder;
+        // skep makes the project's folder, which is enough for a bind, but not for a build.
+        let is_there =
+            found.contains_key(path) || (home.folder().starts_with(path) && !contexts.contains(path));
         // If skep has sent them before, the user relies on it to send each edit.
-        let is_usable =
-            !record.roots.contains(path) && (found.contains_key(path) || home.folder().starts_with(path));
+        let is_usable = is_there && !record.roots.contains(path);
         let help = format!("correct that; or copy them to {} yourself, and move yours away", change.node);
         if is_usable { &mut verdict.warnings } else { &mut verdict.refusals }.push(advice(message, help));
-    }
-}
-
-/// The lines of a plan name a file as the compose file does, which hides a link.
-fn names_files_from_outside(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
-    let Some(files) = change.rollout().map(|rollout| &rollout.files) else { return };
-    for (path, real) in &input.outside {
-        if files.changes.iter().any(|it| it.version.is_some() && it.path.starts_with(path)) {
-            let message = format!(
-                "{} gets the files of {}, which is outside your repository",
-                path.display(),
-                real.display()
-            );
-            verdict
-                .warnings
-                .push(advice(message, "if you have not meant that, correct the path or its link"));
-        }
     }
 }
 

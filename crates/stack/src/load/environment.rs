@@ -91,6 +91,7 @@ impl Loader {
         found: &mut Variables,
     ) {
         let Some(text) = self.text(path, item.map(|item| &item.place)) else { return };
+        self.sources.of_variables.insert(path.to_owned());
         let source = Source { path: path.to_owned(), text: without_values(&text), folder: PathBuf::new() };
         let file = EnvFile { text: &text, file: self.sources.add(source), lookup };
         match item.and_then(|item| item.get("format")) {

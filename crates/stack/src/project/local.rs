@@ -13,6 +13,7 @@ use skep_agent::project::compose_file::{OVERRIDES, USUAL};
 use skep_agent::project::folder::{Owner, Record, Version};
 use skep_agent::resource::tree::below;
 use skep_inventory::model::{Inventory, Placed, Stack};
+use skep_inventory::yaml::Yaml;
 
 use self::secret_files::SecretFiles;
 use self::walk::{RULES, Walk, Walked};
@@ -46,6 +47,8 @@ pub struct LocalFiles {
     pub ignored: BTreeSet<PathBuf>,
     /// The real paths of the bound paths and contexts that are outside the repository.
     pub outside: BTreeMap<PathBuf, PathBuf>,
+    /// The files of variables and secrets that are sent only because a bound folder or a context has them.
+    pub private: BTreeSet<PathBuf>,
     /// The paths whose owners and modes come from the inventory's `files`.
     pub placed: BTreeSet<PathBuf>,
     /// The ID of the user's git checkout, if they are in one.
@@ -103,6 +106,10 @@ impl LocalFiles {
                 files.outside.insert(root.clone(), real);
             }
         }
+        let private = private_files(project);
+        let by_the_way =
+            files.paths.iter().filter(|(path, local)| private.contains(*local) && !used.contains(*path));
+        files.private = by_the_way.map(|(path, _)| path.clone()).collect();
         for bind in binds.iter().filter(|bind| bind.is_volume && files.record.roots.contains(&bind.path)) {
             files
                 .record
@@ -226,6 +233,13 @@ fn rule_files(root: &Path, local: &Path, project: &Project, document: &Document)
     };
     let builds = document.services().map(parts::contexts);
     builds.filter(|paths| paths.iter().any(|path| path == root)).map(of_build).collect()
+}
+
+/// The files that have the variables and the secrets of a project.
+fn private_files(project: &Project) -> BTreeSet<PathBuf> {
+    let secrets = project.root.get("secrets").into_iter().flat_map(Yaml::entries);
+    let secrets = secrets.filter_map(|secret| Some(project.path(secret.value.get("file")?)));
+    secrets.chain(project.sources.of_variables.iter().cloned()).map(|path| absolute(&path)).collect()
 }
 
 /// The top of the git checkout that has a folder, or else the folder itself.

@@ -47,6 +47,8 @@ pub struct FilePlan {
     pub kept: BTreeSet<PathBuf>,
     /// The files that only another checkout has, and that stay on the node.
     pub absent: BTreeSet<PathBuf>,
+    /// The paths that keep their modes, although the user or git has changed those here.
+    pub former_modes: BTreeSet<PathBuf>,
     /// The files that both sides have changed.
     pub conflicts: BTreeSet<PathBuf>,
     /// The record after the deployment.
@@ -145,6 +147,7 @@ impl Sides<'_> {
                 plan.absent.insert(path);
             }
         }
+        plan.former_modes = self.former_modes(&plan.record);
         // No image has these files, so none changes if they go.
         plan.news.retain(|path| !self.is_ignored(path));
         plan
@@ -169,8 +172,10 @@ impl Sides<'_> {
     fn successor(&self, path: &Path, own: &Version, last: &Version) -> Version {
         let mut next = own.clone();
         let is_commit = self.local.source == Source::Commit;
-        let is_clone = self.local.checkout.is_some() && own.checkout.is_none() && last.checkout.is_some();
-        if is_commit || (is_clone && self.is_of_other_checkout(path, last)) {
+        // A pull and a switch of branches reset a mode too, so that is not taken for the user's wish in any checkout.
+        let has_mode_of_git =
+            self.local.checkout.is_some() && own.checkout.is_none() && last.checkout.is_some();
+        if is_commit || (has_mode_of_git && !self.is_overwritten(path)) {
             next.owner = last.owner;
             next.mode = match (own.mode & 0o100 != 0, last.mode & 0o100 != 0) {
                 (true, false) => last.mode | (last.mode & 0o444) >> 2,
@@ -188,9 +193,18 @@ impl Sides<'_> {
         next
     }
 
-    /// Whether another checkout has sent this version, and the user does not insist on this computer's.
-    fn is_of_other_checkout(&self, path: &Path, last: &Version) -> bool {
-        last.checkout != self.local.checkout && self.winners.ruling(path, false) != Ruling::Overwrite
+    fn is_overwritten(&self, path: &Path) -> bool {
+        self.winners.ruling(path, false) == Ruling::Overwrite
+    }
+
+    /// The paths that keep a mode which this very checkout has sent, and has no more.
+    fn former_modes(&self, next: &Record) -> BTreeSet<PathBuf> {
+        let is_former = |(path, own): &(&PathBuf, &Version)| {
+            next.files.get(*path).is_some_and(|next| {
+                next.mode != own.mode && next.checkout.is_some() && next.checkout == self.local.checkout
+            })
+        };
+        self.local.record.files.iter().filter(is_former).map(|(path, _)| path.clone()).collect()
     }
 
     /// Whether the user has a path, or has deleted it.
@@ -212,7 +226,9 @@ impl Sides<'_> {
     fn may_never_have_had(&self, path: &Path) -> bool {
         self.node.record.files.get(path).is_some_and(|last| match self.local.source {
             Source::Commit => last.is_untracked || last.is_folder(),
-            Source::User(_) => last.is_untracked && self.is_of_other_checkout(path, last),
+            Source::User(_) => {
+                last.is_untracked && last.checkout != self.local.checkout && !self.is_overwritten(path)
+            }
             Source::Node => false,
         })
     }

@@ -145,7 +145,9 @@ fn a_fresh_clone_deletes_nothing_and_changes_no_mode_that_it_never_had() {
     assert_eq!(plan(clone, "/a/key").0, "remove key, restart");
     assert_eq!(plan(clone, "/a/f").0, "put f, restart");
     assert_eq!(plan(&in_checkout("clone", "", 0o644), "/b").0, "remove f, restart");
-    assert_eq!(plan(&in_checkout("first", "f=1", 0o644), "/b").0, "put f, remove key, restart");
+    let (words, after_pull) = plan(&in_checkout("first", "f=1", 0o644), "/b");
+    assert_eq!((words.as_str(), json!(after_pull.former_modes)), ("remove key, restart", json!(["/a/f"])));
+    assert!(plan(clone, "/b").1.former_modes.is_empty());
 }
 
 #[test]
@@ -164,7 +166,7 @@ fn a_file_that_no_build_reads_goes_without_a_restart() {
 #[test]
 fn only_what_the_project_uses_is_sent() {
     let top = tempfile::tempdir().unwrap();
-    let text = "services: {web: {build: ., volumes: ['../shared:/a', '..:/b', '../links:/c', '../keys:/d', '../far:/e']}}";
+    let text = "services: {web: {build: ., env_file: docs/kept, volumes: ['../shared:/a', '..:/b', '../links:/c', '../keys:/d', '../far:/e']}}";
     for (name, text) in [
         ("home/compose.yml", text),
         ("home/.dockerignore", "**/cache\r\n/docs/\n!docs/kept\nDockerfile\n*.pem"),
@@ -209,6 +211,7 @@ fn only_what_the_project_uses_is_sent() {
         json!(["/srv/home/.dockerignore", "/srv/home/Dockerfile", "/srv/home/docs/kept", "/srv/shared/file"])
     );
     assert_eq!(json!(Vec::from_iter(local.unsent.keys())), json!(["/srv", "/srv/keys", "/srv/links"]));
+    assert_eq!(json!(local.private), json!(["/srv/home/docs/kept"]));
     assert_eq!(json!(local.outside), json!({"/srv/far": outside.path().canonicalize().unwrap()}));
 }
 

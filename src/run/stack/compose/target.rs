@@ -150,6 +150,7 @@ impl Target<'_> {
         input.elsewhere = elsewhere.into_values().flatten().collect();
         input.unsent.clone_from(&local.unsent);
         input.outside.clone_from(&local.outside);
+        input.private.clone_from(&local.private);
         self.ask_about(&change, &mut input).await?;
         if !change.new_folders().is_empty() {
             input.hardware = Box::pin(hosts::hardware(connections, swarm)).await;

@@ -87,6 +87,10 @@ pub async fn carry(
     progress: &dyn Fn(&str),
 ) -> Result<(), Fault> {
     let project = wanted.name();
+    // Before the stop, because a new start would follow such a link, and after it, because none can appear then.
+    let bound = wanted.services().flat_map(parts::roots).filter(|path| data.has(path));
+    let check_links = &Request::CheckLinks(bound.collect());
+    ask::<()>(from, check_links).await?;
     let sizes = data.moved.iter().map(|moved| (moved.name.clone(), moved.bytes)).collect();
     ask::<()>(to, &Request::CheckRoom(sizes)).await?;
     if let Some((home, owner)) = wanted.home().zip(data.owner) {
@@ -96,8 +100,7 @@ pub async fn carry(
     let running = old.running().await?;
     let copy = async {
         old.stop(&[]).await?;
-        let bound = wanted.services().flat_map(parts::roots).filter(|path| data.has(path));
-        ask::<()>(from, &Request::CheckLinks(bound.collect())).await?;
+        ask::<()>(from, check_links).await?;
         for Moved { name, bytes, .. } in &data.moved {
             progress(&format!(
                 "copying {name} from {} to {}, {}",

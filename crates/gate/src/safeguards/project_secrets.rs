@@ -1,0 +1,79 @@
+//! Safeguards that name the private files which the services or the builds of a project can read.
+
+use std::path::Path;
+
+use skep_agent::backup::folders::is_folder;
+use skep_agent::project::compose_file::ComposeFile;
+use skep_base::words::list;
+use skep_docker::Container;
+use skep_stack::plan::advice;
+use skep_stack::project::sync::some_of;
+use skep_stack::project::{Remembers, parts};
+
+use crate::Verdict;
+use crate::project::{ProjectChange, ProjectInput};
+
+pub(crate) const OF_SECRETS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 3] =
+    [names_exposed_variables, names_files_from_outside, names_sent_secrets];
+
+/// An earlier skep has written the compose file into the folder itself.
+fn names_exposed_variables(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let ComposeFile::InFolder { is_in_git } = input.on_node.folder.compose_file else { return };
+    let Some((rollout, home)) = change.rollout().and_then(|it| Some((it, it.wanted.home()?))) else { return };
+    let file = &home.compose_file;
+    let binds_it = |container: &&Container| {
+        container
+            .mounts()
+            .filter_map(|mount| mount.source())
+            .any(|source| is_folder(source) && file.starts_with(source))
+    };
+    let containers = input.on_node.containers.iter().filter(binds_it);
+    let mut readers = Vec::from_iter(containers.map(|container| container.name().to_owned()));
+    let builds =
+        rollout.wanted.services().filter(|service| parts::is_below(file, &parts::contexts(*service)));
+    readers.extend(builds.map(|service| format!("the build of {}", service.name())));
+    readers.extend(is_in_git.then(|| "git".to_owned()));
+    if !readers.is_empty() {
+        let message = format!(
+            "{} on {} has had the values of all variables, where {} could read them; this plan takes them out of that folder",
+            file.display(),
+            change.node,
+            list(&readers)
+        );
+        let help = "change the passwords of this project if they may have been served, built into an image or committed; an image has them until its next build";
+        verdict.warnings.push(advice(message, help));
+    }
+}
+
+/// The lines of a plan name a file as the compose file does, which hides a link.
+fn names_files_from_outside(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    for (path, real) in &input.outside {
+        if sent_paths(change).any(|sent| sent.starts_with(path)) {
+            let message = format!(
+                "{} gets the files of {}, which is outside your repository",
+                path.display(),
+                real.display()
+            );
+            verdict
+                .warnings
+                .push(advice(message, "if you have not meant that, correct the path or its link"));
+        }
+    }
+}
+
+/// Docker gives them to a build too, and a service may need them, so they are sent.
+fn names_sent_secrets(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let sent = Vec::from_iter(sent_paths(change).filter(|path| input.private.contains(*path)));
+    if !sent.is_empty() {
+        let message = format!("a build or a bound folder gets the variables or secrets in {}", some_of(sent));
+        verdict.warnings.push(advice(
+            message,
+            "unless it needs them, name them in `.dockerignore`, or move them out of that folder",
+        ));
+    }
+}
+
+fn sent_paths(change: &ProjectChange) -> impl Iterator<Item = &Path> {
+    let changes = change.rollout().into_iter().flat_map(|rollout| &rollout.files.changes);
+    changes.filter(|it| it.version.is_some()).map(|it| it.path.as_path())
+}
