@@ -4,6 +4,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
+use skep_agent::backup::places::PROGRAM;
+
 use super::whole_host::STARTS;
 use super::{Bench, NODES, bench, skep, write};
 
@@ -186,7 +188,11 @@ const SWAP: &str = r#"my $renameat2 = `uname -m` =~ /x86/ ? 316 : 276;
 while (1) {
     for my $folder (@ARGV) {
         my $link = "$folder.link";
-        symlink("/opt/host", $link) if -d $folder && !-l $folder;
+        next unless -d $folder;
+        unless (-l $folder || -l $link) {
+            rename($link, $link . $count++);
+            symlink("/opt/host", $link);
+        }
         syscall($renameat2, -100, $folder, -100, $link, 2);
     }
     select(undef, undef, undef, 0.0005);
@@ -195,19 +201,22 @@ while (1) {
 /// No freeze stops the script, as none stops a container on another node that writes to a share.
 fn links_that_come_and_go(bench: &Bench) {
     const OUTSIDE: &str = "find /opt/host* -printf '%p %C@\\n' | sort";
-    const READ: &str = "find /opt/host -type f -amin -60";
+    let is_stored = |text: &str| {
+        let read = format!("{PROGRAM} backup restic n2 cat blob $(echo {text} | sha256sum | cut -c1-64)");
+        bench.try_on("n2", &read).is_some()
+    };
     let uploads = format!("{FOLDER}/data/uploads");
     bench.on(
         "n2",
         &format!(
-            "mkdir {uploads}/inner; for n in $(seq 500); do echo own >/opt/host/$n; echo mine >{uploads}/inner/$n; done
-             touch -a -d 2000-01-01 /opt/host/*"
+            "mkdir {uploads}/inner; for n in $(seq 500); do echo own >/opt/host/$n; echo mine >{uploads}/inner/$n; done"
         ),
     );
     skep(bench, "volume backup").exits(0);
+    assert!(is_stored("mine"));
     let before = bench.on("n2", OUTSIDE);
     fs::write(bench.path_on("n2", "/root/swap"), SWAP).unwrap();
-    let (restore, backup) = (&*format!("volume restore {uploads}"), "volume backup --limit n2");
+    let (restore, backup) = (&*format!("volume restore {uploads}"), &*format!("volume backup {FOLDER}/data"));
     for (folder, command) in
         [(".skep-new/part/uploads/inner", restore), ("/inner", backup), ("", backup), ("", restore)]
     {
@@ -215,9 +224,7 @@ fn links_that_come_and_go(bench: &Bench) {
         // It may fail.
         skep(bench, command);
         bench.on("n2", "systemctl is-active swap && systemctl stop swap");
-        assert_eq!(bench.on("n2", READ), "", "{command}, {folder}");
+        assert!(!is_stored("own"), "{command}, {folder}");
         assert!(bench.on("n2", OUTSIDE) == before, "{command}, {folder}");
     }
-    bench.on("n2", "cat /opt/host/1");
-    assert_eq!(bench.on("n2", READ), "/opt/host/1\n", "the disk notes each read");
 }
