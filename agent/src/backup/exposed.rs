@@ -82,24 +82,27 @@ fn exposed_folders(engine: LocalEngine<'_>) -> Result<Vec<PathBuf>, Fault> {
         }
     }
     folders.extend(Settings::read(host, SETTINGS).unwrap_or_default().shares.into_values());
-    // A look at a folder on a file server could hang.
-    let table = mounts::table(host);
-    let real = |folder: PathBuf| {
-        if is_local(&table, &folder.to_string_lossy()) { Way::to(&folder).end } else { folder }
-    };
-    Ok(folders.into_iter().map(real).collect())
+    let table = &mounts::table(host);
+    Ok(folders.iter().map(|folder| Way::on_own_disks(folder, table).end).collect())
 }
 
 /// How the kernel gets to a path. No path in it has a link above its last part.
 #[derive(Debug, Default)]
-struct Way {
+struct Way<'t> {
     links: Vec<PathBuf>,
     end: PathBuf,
+    /// No link is read on the file servers among these mounts.
+    mounts: &'t [Row],
 }
 
-impl Way {
+impl<'t> Way<'t> {
     fn to(path: &Path) -> Self {
-        let mut way = Self::default();
+        Self::on_own_disks(path, &[])
+    }
+
+    /// A look at a folder on a file server could hang.
+    fn on_own_disks(path: &Path, mounts: &'t [Row]) -> Self {
+        let mut way = Self { mounts, ..Self::default() };
         way.go(path);
         way
     }
@@ -124,6 +127,7 @@ impl Way {
     fn enter(&mut self, part: Component<'_>) {
         self.end.push(part);
         if self.links.len() < MOST_LINKS
+            && is_local(self.mounts, &self.end.to_string_lossy())
             && let Ok(target) = fs::read_link(&self.end)
         {
             self.links.push(self.end.clone());
@@ -166,5 +170,17 @@ mod tests {
             let found = Way::to(&root.join(path)).end_unless_inside(&written).err();
             assert_eq!(found, suspect.map(|name| root.join("disk/data").join(name)), "{path}");
         }
+    }
+
+    #[test]
+    fn a_link_to_a_file_server_is_followed_only_to_its_mount() {
+        let root = tempfile::tempdir().unwrap();
+        let root = root.path().canonicalize().unwrap();
+        fs::create_dir(root.join("nas")).unwrap();
+        symlink("nas/films", root.join("media")).unwrap();
+        symlink("other", root.join("nas/films")).unwrap();
+        let table =
+            Vec::from_iter(mounts::rows(&format!("1 1 0:9 / {}/nas rw - nfs4 nas:/ rw", root.display())));
+        assert_eq!(Way::on_own_disks(&root.join("media"), &table).end, root.join("nas/films"));
     }
 }

@@ -8,7 +8,7 @@ use super::files::{remove_all, rename, sync_disk};
 use super::freeze::{self, Freeze};
 use super::job::{self, Worker};
 use super::restic::escaped;
-use super::swap::{Site, staying_in};
+use super::swap::{Site, bound_since, staying_in};
 use super::volume::{REPLACED, SHARE, STAGED, Volume};
 use super::{Source, now};
 use crate::host::Fault;
@@ -58,8 +58,14 @@ impl Worker<'_> {
         let mut parts = path.components().skip(1).peekable();
         let (mut from, mut to): (PathBuf, _) =
             (staging.join(parts.next().unwrap_or(std::path::Component::CurDir)), volume.path.clone());
+        let mut untouched = staying_in(volume);
+        if volume.left_out.is_some() {
+            let wanted = PathBuf::from_iter(parts.clone());
+            let newer = bound_since(self.engine, &to.join(&wanted), &from.join(&wanted))?;
+            untouched.extend(newer.iter().map(|inner| wanted.join(inner)));
+        }
         let staying = |folder: &Path| {
-            let all = staying_in(volume).into_iter().map(|inner| volume.path.join(inner));
+            let all = untouched.iter().map(|inner| volume.path.join(inner));
             Vec::from_iter(all.filter_map(|path| Some(path.strip_prefix(folder).ok()?.to_owned())))
         };
         while let Some(part) = parts.next() {
@@ -81,7 +87,7 @@ impl Worker<'_> {
         Ok(())
     }
 
-    /// The paths that are `staying` in a folder have backups of their own, so the restored one lacks their data.
+    /// Replaces a folder, but for the paths that are `staying` in it. The restored one lacks their data.
     fn put_around(&self, from: &Path, to: &Path, staying: &[PathBuf]) -> Result<(), Fault> {
         let site = Site::Path(to.to_owned());
         site.clear_around(staying)?

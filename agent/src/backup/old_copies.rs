@@ -80,7 +80,8 @@ fn list(host: &Host, folders: &BTreeSet<String>, table: &[Row]) -> Answer {
     for volume in &volumes {
         if volume.kind == VolumeKind::Local {
             add(&volume.name, &volume.path, Some(&volume.name));
-            places.push((&volume.name, real_path(engine, &volume.path)?));
+            // Only the engine and the owner make links on that way.
+            places.extend(volume.path.canonicalize().map(|real| (&volume.name, real)));
         } else if volume.kind == VolumeKind::SetAside {
             add(&volume.name, &volume.path, volume.name.split(".skep-").next());
         }

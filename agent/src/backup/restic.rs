@@ -298,7 +298,7 @@ impl<'h> Restic<'h> {
     ) -> Result<Made, Fault> {
         let path = &volume.path;
         let (node, begun, since) = (&self.own(), Instant::now(), now());
-        let (Some(folder), Some(name), true) = (real.parent(), real.file_name(), real.exists()) else {
+        let Some((folder, name)) = real.parent().zip(real.file_name()).filter(|_| real.exists()) else {
             return Err(Fault::new(path.display(), "it does not exist"));
         };
         let tags = [tags, &[format!("{MACHINE_TAG}{}", self.machine)]].concat();

@@ -12,7 +12,7 @@ use super::folders::is_folder;
 use super::job::Worker;
 use super::places::{FETCHED, repository_name};
 use super::restic_output::unrestored;
-use super::swap::{Site, in_use, staying_in, take_out_of_use};
+use super::swap::{Site, bound_since, in_use, staying_in, take_out_of_use};
 use super::volume::{SHARE, STAGED, Volume};
 use super::{Mode, Presence, Snapshot, Source, unbound, unreadable};
 use crate::host::{Fault, http, text};
@@ -218,9 +218,12 @@ impl Worker<'_> {
             is_empty_folder(&folder) && restored.join(inner).exists() && !is_in_use
         };
         staying.retain(|inner| !gets_files(inner));
-        let replaced = site.clear_around(&staying)?;
+        let newer =
+            if unbound.is_some() { bound_since(self.engine, name.as_ref(), &restored)? } else { Vec::new() };
+        let untouched = [&staying[..], &newer].concat();
+        let replaced = site.clear_around(&untouched)?;
         replaced.iter().for_each(|place| self.report(&format!("the replaced data are in {place}")));
-        site.fill_around(&restored, labels, &staying)?;
+        site.fill_around(&restored, labels, &untouched)?;
         if !staying.is_empty() {
             self.state.entry(name).left_out.get_or_insert(staying);
         }

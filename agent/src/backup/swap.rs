@@ -10,6 +10,7 @@ use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use skep_docker::Container;
 use skep_wait::Wait;
 
 use super::disk::check_writable;
@@ -218,6 +219,24 @@ pub(super) fn staying_in(folder: &Volume) -> Vec<PathBuf> {
         .filter(|inner| folder.path.join(inner).symlink_metadata().is_ok())
         .cloned()
         .collect()
+}
+
+/// The paths in an unbound folder that containers bind, and that its `restored` copy lacks. They are newer than the backup, and
+/// their containers could not start without them.
+pub(super) fn bound_since(
+    engine: LocalEngine<'_>,
+    folder: &Path,
+    restored: &Path,
+) -> Result<Vec<PathBuf>, Fault> {
+    let mut paths = Vec::new();
+    for container in Container::all(&engine.containers()?) {
+        let inside =
+            container.mounts().filter_map(|mount| Path::new(mount.source()?).strip_prefix(folder).ok());
+        let is_newer =
+            |inner: &&Path| folder.join(inner).exists() && restored.join(inner).symlink_metadata().is_err();
+        paths.extend(inside.filter(is_newer).map(Path::to_owned));
+    }
+    Ok(paths)
 }
 
 fn move_into(paths: &[PathBuf], folder: &Path) -> Result<(), Fault> {

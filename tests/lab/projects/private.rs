@@ -63,6 +63,7 @@ pub(super) fn secrets() {
     bench.on("n1", &format!("test ! -e {FOLDER}/photo.jpg"));
 
     a_rewritten_compose_file_is_not_run(bench);
+    no_project_gets_the_folder_of_another(bench);
     fs::File::create(bench.file("home/film")).unwrap().set_len(70 << 20).unwrap();
     skep(bench, "up").exits(1).prints("is larger than 64 MiB");
 }
@@ -98,6 +99,16 @@ exec /usr/bin/docker "$@"
     skep(bench, "up").exits(0);
     let db = bench.on("n1", "rm /run/rewritten /usr/local/bin/docker; /usr/bin/docker inspect home-db-1");
     assert!(db.contains("marked-rye") && !db.contains("/host\""), "{db}");
+}
+
+fn no_project_gets_the_folder_of_another(bench: &Bench) {
+    let inventory = fs::read_to_string(bench.inventory_path()).unwrap();
+    let with_other =
+        inventory.replace("stacks: {", "stacks: {other: {files: [app/other.yml], compose_on: n1}, ");
+    fs::write(bench.inventory_path(), with_other).unwrap();
+    write(bench, "app/other.yml", "services: {a: {image: 'localhost/box:1', volumes: ['..:/repo:ro']}}");
+    skep(bench, "stack deploy other").exits(1).prints("is /srv/compose, which has the files of home");
+    fs::write(bench.inventory_path(), inventory).unwrap();
 }
 
 fn set_mode(bench: &Bench, name: &str, mode: u32) {
@@ -162,13 +173,22 @@ pub(super) fn links() {
     a_reader_keeps_its_files(bench);
     a_part_comes_back_around_the_data(bench);
     links_that_come_and_go(bench);
+
+    bench.on("n2", &format!("cd {FOLDER}/data; mv -T uploads away; ln -s /opt/host uploads"));
+    skep(bench, "volume backup").exits(1);
+    a_rescue_starts_nothing_through_a_link(bench);
 }
 
 /// The restore starts the project on the new files. The container that is not a part of it stays on the old ones.
 fn a_reader_keeps_its_files(bench: &Bench) {
     let pages = "docker exec home-b-1 cat /site/page; docker exec reader cat /site/page";
     bench.on("n2", &format!("docker run -d --name reader -v {FOLDER}/site:/site:ro localhost/box:1; printf new >{FOLDER}/site/page"));
+    bench.on(
+        "n2",
+        "echo newer >/srv/compose/file; docker create -v /srv/compose/file:/file:ro localhost/box:1",
+    );
     skep(bench, "volume restore /srv/compose").exits(0).prints("stop the project home");
+    assert_eq!(bench.on("n2", "cat /srv/compose/file"), "newer\n");
     skep(bench, "volume rm --old").exits(0).says("a container has it");
     assert_eq!(bench.on("n2", pages), "a pagenew");
     bench.on("n2", "docker restart -t 0 reader");
@@ -227,4 +247,12 @@ fn links_that_come_and_go(bench: &Bench) {
         assert!(!is_stored("own"), "{command}, {folder}");
         assert!(bench.on("n2", OUTSIDE) == before, "{command}, {folder}");
     }
+}
+
+/// The newest backup of `data` has the link, and an older one of `data/uploads` has that folder.
+fn a_rescue_starts_nothing_through_a_link(bench: &Bench) {
+    bench.on("n1", "mkdir /opt/host");
+    bench.lab().stop_node("n2").unwrap();
+    skep(bench, "node lost n2").exits(1).says("is a link");
+    assert_eq!(bench.on("n1", "docker ps -aq; ls /opt/host"), "");
 }

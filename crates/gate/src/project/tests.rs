@@ -54,14 +54,14 @@ fn running(text: &str) -> OnNode {
 }
 
 fn plan(text: &str, on_node: &OnNode) -> ProjectChange {
-    plan_with(text, on_node, BTreeMap::new())
+    plan_with(document(text), on_node, BTreeMap::new())
 }
 
-fn plan_with(text: &str, on_node: &OnNode, hardware: BTreeMap<NodeName, Hardware>) -> ProjectChange {
+fn plan_with(wanted: Document, on_node: &OnNode, hardware: BTreeMap<NodeName, Hardware>) -> ProjectChange {
     let swarm = &SwarmSnapshot::default();
     let node = &"n1".into();
     let deployment = Deployment {
-        wanted: document(text),
+        wanted,
         node,
         on_node,
         swarm,
@@ -161,6 +161,18 @@ fn a_renamed_project_is_warned_of_its_empty_volume() {
 }
 
 #[test]
+fn a_renamed_project_is_warned_of_its_empty_folder() {
+    let mut wanted = document(&FILE.replace("/srv/vpn", "/srv/compose/home/data"));
+    wanted.memory_mut().compose_file = Some("/srv/compose/home/compose.yaml".into());
+    let old = document(&FILE.replace("/srv/vpn", "/srv/compose/old/data"));
+    let mut old = container(old.service("vpn").unwrap());
+    old["Labels"]["com.docker.compose.project"] = "old".into();
+    let on_node = OnNode { containers: vec![Container::from(&old)], ..OnNode::default() };
+    let shown = plan_with(wanted, &on_node, BTreeMap::new()).shown;
+    assert!(shown.warnings.iter().any(|it| it.help().contains("`was: old`")), "{shown:?}");
+}
+
+#[test]
 fn a_name_server_is_told_of_systemd_resolved() {
     let on_node = running(FILE);
     let (swarm, world) = (SwarmSnapshot::default(), skep_world::World::new("home"));
@@ -181,7 +193,7 @@ fn no_local_folder_is_made_in_the_place_of_a_share() {
     let with = Hardware { shares: vec![mount], ..Hardware::default() };
     let problems = |n1: &Hardware, n2: &Hardware| {
         let hardware = [("n1".into(), n1.clone()), ("n2".into(), n2.clone())].into();
-        let change = plan_with(text, &OnNode::default(), hardware);
+        let change = plan_with(document(text), &OnNode::default(), hardware);
         assert_eq!(change.new_folders(), [Path::new("/mnt/media/web")]);
         change.shown.problems
     };

@@ -175,12 +175,18 @@ fn names_unsent(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut 
     let Some((rollout, home)) = change.rollout().and_then(|it| Some((it, it.wanted.home()?))) else { return };
     let used = Vec::from_iter(rollout.wanted.services().flat_map(parts::roots));
     let contexts = Vec::from_iter(rollout.wanted.services().flat_map(parts::contexts));
+    let earlier = input.on_node.earlier().into_iter().flat_map(|last| last.services());
+    let used_before = Vec::from_iter(earlier.flat_map(parts::contexts));
     for (path, why) in input.unsent.iter().filter(|(path, _)| used.contains(path)) {
         let message = format!("skep does not send your files for {}, because {why}", path.display());
         let FolderState { found, record, .. } = &input.on_node.folder;
-        // skep makes the project's folder, which is enough for a bind, but not for a build.
-        let is_there =
-            found.contains_key(path) || (home.folder().starts_with(path) && !contexts.contains(path));
+        // skep makes the folders that lead to the project. That is enough for a bind, but a new build needs files.
+        let is_new_context = contexts.contains(path) && !used_before.contains(path);
+        let is_there = match home.folder().strip_prefix(path) {
+            Ok(_) if !is_new_context => true,
+            Ok(below) if below != Path::new("") => false,
+            _ => found.contains_key(path),
+        };
         // If skep has sent them before, the user relies on it to send each edit.
         let is_usable = is_there && !record.roots.contains(path);
         let help = format!("correct that; or copy them to {} yourself, and move yours away", change.node);

@@ -32,6 +32,15 @@ pub fn binds(service: ProjectService<'_>) -> impl Iterator<Item = Bind> {
     })
 }
 
+/// The bound paths of a project that are inside another one, to which a service writes.
+pub fn nested_binds(document: &Document) -> Vec<PathBuf> {
+    let all = Vec::from_iter(document.services().flat_map(binds));
+    let is_nested = |path: &&PathBuf| {
+        all.iter().any(|outer| outer.is_writable && path.starts_with(&outer.path) && **path != outer.path)
+    };
+    all.iter().map(|bind| &bind.path).filter(is_nested).cloned().collect()
+}
+
 /// The paths that its build reads.
 pub fn contexts(service: ProjectService<'_>) -> Vec<PathBuf> {
     let build = &service.json["build"];

@@ -53,7 +53,13 @@ impl<'a> ProjectExecutor<'a> {
             }
             compose.send_contents(rollout).await
         };
-        sent.await.map_err(|fault| fault.help("no container was changed"))
+        sent.await.map_err(|fault| fault.help("no container was changed"))?;
+        // A restore on a new node may have brought a link into one bind, which the engine would follow for another.
+        let nested = parts::nested_binds(&rollout.wanted);
+        if rollout.last.is_none() && !nested.is_empty() {
+            compose.ask(&Request::CheckLinks(nested)).await?;
+        }
+        Ok(())
     }
 
     /// Removes the project from a node that it leaves, and sets aside the data that have moved.
