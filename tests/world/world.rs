@@ -105,7 +105,7 @@ impl World {
         }
     }
 
-    /// What `skep up` would do. Resources that the test has not set up cannot be read, which is no problem of the plan.
+    /// What `skep up` would do. Resources that the test has not set up cannot be read; the plan does not report that.
     pub fn plan_what_is_set_up(&self) -> Plan {
         const NOT_SET_UP: &str = "not set up";
         let mut world = self.clone();

@@ -100,7 +100,7 @@ impl<'t> Way<'t> {
         Self::on_own_disks(path, &[])
     }
 
-    /// A look at a folder on a file server could hang.
+    /// Reading a link on a file server could hang.
     fn on_own_disks(path: &Path, mounts: &'t [Row]) -> Self {
         let mut way = Self { mounts, ..Self::default() };
         way.go(path);

@@ -89,7 +89,7 @@ fn names_differences(change: &ProjectChange, input: &ProjectInput<'_>, verdict: 
     }
 }
 
-/// A fresh clone lacks what git does not track, and that is no deletion.
+/// A fresh clone lacks what git does not track, and that is not a deletion.
 fn names_absent_files(change: &ProjectChange, _: &ProjectInput<'_>, verdict: &mut Verdict) {
     let Some(absent) = change.rollout().map(|rollout| &rollout.files.absent) else { return };
     let Some(first) = absent.first() else { return };

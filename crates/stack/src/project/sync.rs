@@ -183,7 +183,7 @@ impl Sides<'_> {
                 _ => last.mode,
             };
         }
-        // `git add` alone is no reason for a deployment.
+        // `git add` alone must not cause a deployment.
         let is_same = next.sha256 == last.sha256;
         next.is_untracked |= is_same && last.is_untracked && !is_commit;
         let is_unchanged = next.mode == last.mode && (is_same || own.checkout.is_none());
