@@ -6,8 +6,8 @@ use serde::Serialize;
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::old_copies::Found;
 use skep_agent::backup::peers::NODES;
-use skep_agent::backup::unreadable;
 use skep_agent::backup::volume::VolumeKind;
+use skep_agent::backup::{Entry, Presence, unreadable};
 use skep_agent::resource::file::sha256;
 use skep_base::words::{list, shell_word, typed_word};
 use skep_inventory::model::NodeName;
@@ -136,12 +136,22 @@ fn items(catalog: &Catalog, found: BTreeMap<NodeName, Vec<Found>>) -> Vec<Item> 
             }
             Some(_) => Kind::Real,
         };
-        let last_backup = catalog.entry(&node, &found.name).and_then(|entry| entry.backup.as_ref());
-        let is_unsaved = found.changed > last_backup.map_or(0, |backup| backup.time);
+        let is_unsaved = found.changed >= saved_before(catalog.entry(&node, &found.name));
         let has_unsaved_writes = kind == Kind::Old && catalog.layout.has_backups() && is_unsaved;
         all.push(Item { node, kind, has_unsaved_writes, found });
     }
     all
+}
+
+/// The second before which the last backup of a copy has all its writes. A copy without files has the time 0.
+fn saved_before(entry: Option<&Entry>) -> u64 {
+    match entry.and_then(|entry| Some((entry.presence, entry.backup.as_ref()?))) {
+        None => 1,
+        // A move stops the writers before its last backup.
+        Some((Presence::Gone, backup)) => backup.time + 1,
+        Some((_, backup)) if backup.flushed > 0 => backup.flushed,
+        Some((_, backup)) => backup.time.max(1),
+    }
 }
 
 /// Other programs may use such a folder too, so only its owner deletes it.

@@ -6,6 +6,7 @@ mod lives;
 mod lost_data;
 mod moves;
 mod old_labels;
+mod removals;
 mod restores;
 mod standby;
 
