@@ -170,7 +170,7 @@ fn flaws() {
     skep(bench, "status").prints("has shrunk").prints("has failed");
     bench.on(NAS, "systemctl start ssh");
     switch_off(bench, "n2");
-    skep(bench, "status").prints("but it had shrunk");
+    skep(bench, "status").prints("but it had shrunk").prints("web_db on n2 has shrunk from");
     let plan = skep(bench, "volume restore --lost n2")
         .exits(0)
         .prints("web_db had shrunk before this backup")

@@ -6,7 +6,7 @@ use skep_agent::host::Fault;
 use skep_base::words::{count, list, rough_time, small_size, typed_word};
 use skep_inventory::model::NodeName;
 
-use super::{Finding, Standing};
+use super::{ClusterView, Finding, Standing};
 
 /// A nightly backup may fail once, or find the node off once.
 const OLD: u64 = 2 * 86_400;
@@ -176,6 +176,22 @@ pub fn shrunk(node: &NodeName, name: &str, entry: &Entry) -> Option<Finding> {
         earlier.id
     );
     Some(Finding::warning_of(node, message, help))
+}
+
+/// The same for the volumes of a node that does not answer, from the notes of its holders.
+pub fn shrunk_by_holders(view: &ClusterView<'_>, node: &NodeName) -> Vec<Finding> {
+    let held = view.hosts.values().flat_map(|host| &host.facts.surroundings.holding.repositories);
+    let newest =
+        |state: &&State| state.volumes.values().filter_map(|it| Some(it.backup.as_ref()?.time)).max();
+    let state = held.filter(|state| state.repository == node.0).max_by_key(newest);
+    let volumes = state.into_iter().flat_map(|state| &state.volumes);
+    let found = volumes.filter_map(|(name, entry)| shrunk(node, name, entry));
+    found
+        .map(|found| {
+            let help = format!("when {node} is back or replaced: {}", found.help());
+            Finding::warning_of(node, found.message, help)
+        })
+        .collect()
 }
 
 /// `46 MiB in 1270 files`.

@@ -53,6 +53,7 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
         backups
             .and_then(|has| failed_backups(input.view, name, has))
             .map(|finding| (ProblemKind::BackupFailed, finding)),
+        shrunk_while_down(input.view, name).map(|finding| (ProblemKind::BackupFailed, finding)),
         backups
             .and_then(|has| {
                 volume_backups::old(name, has, now).or_else(|| frequent_copies::late(name, has, now))
@@ -95,6 +96,13 @@ fn failed_backups(view: &ClusterView<'_>, name: &NodeName, has: &Installed) -> O
     let sum = u16::from_str_radix(&sha256(causes.as_bytes())[..4], 16).unwrap_or_default();
     let joined = findings.into_iter().reduce(|first, next| both(first.remedy(next.help()), next))?;
     Some(joined.caused_by(Cause::Several(sum)))
+}
+
+fn shrunk_while_down(view: &ClusterView<'_>, name: &NodeName) -> Option<Finding> {
+    if view.hosts.contains_key(name) {
+        return None;
+    }
+    volume_backups::shrunk_by_holders(view, name).into_iter().reduce(both)
 }
 
 /// A reboot also restarts the engine. A run does both by itself.
