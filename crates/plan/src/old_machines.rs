@@ -124,6 +124,12 @@ impl Machine {
         now.duration_since(self.since) < WATCHED
     }
 
+    /// Whether it works in the swarm again, because its replacement has not joined. The status reports that it has
+    /// the name of a node, and `skep node rm --purge` would refuse.
+    pub fn is_rival(&self, view: &ClusterView<'_>) -> bool {
+        view.membership().rivals(&self.name).iter().any(|record| record.addr == self.address)
+    }
+
     /// The machine as a node, with the login of the other nodes. It is the only manager of an inventory of its own.
     pub fn as_node(&self, inventory: &Inventory) -> Node {
         let model = inventory

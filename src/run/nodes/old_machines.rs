@@ -58,13 +58,15 @@ pub(crate) async fn change(connections: Connections<'_>, edit: impl FnOnce(&mut 
 
 /// What those machines do that are on again, after a loss that is not finished.
 pub(crate) async fn findings(run: &Run<'_>, fleet: &Fleet) -> Vec<Finding> {
-    let known = run.unread.note(CHECK, Machines::of(&run.view(fleet))).unwrap_or_default().machines;
-    let watched = known.iter().filter(|machine| machine.is_watched(Timestamp::now()));
+    let view = &run.view(fleet);
+    let known = run.unread.note(CHECK, Machines::of(view)).unwrap_or_default().machines;
+    let watched =
+        known.iter().filter(|machine| machine.is_watched(Timestamp::now()) && !machine.is_rival(view));
     let look = async |machine: &Machine| match read(run, machine.as_untrusted_node(run.inventory)).await? {
         Ok(host) => machine.finding(&host),
         Err(fault) => Some(machine.unread(&fault)),
     };
-    let loss = loss::unfinished(run.common, &run.view(fleet)).map_err(|failure| failure.text());
+    let loss = loss::unfinished(run.common, view).map_err(|failure| failure.text());
     let unfinished = run.unread.note("whether a loss is finished", loss).and_then(|loss| loss.finding());
     unfinished.into_iter().chain(join_all(watched.map(look)).await.into_iter().flatten()).collect()
 }

@@ -201,6 +201,12 @@ fn a_host_set_up_anew_leaves_a_ghost() {
         read(world).rivals(&"n3".into()).iter().map(|node| node.id.clone()).collect()
     };
     assert_eq!(rivals(&other), ["id-n3-old"]);
+    let view = other.view();
+    let old_machine = |address: &str| crate::old_machines::Machine {
+        address: address.to_owned(),
+        ..crate::old_machines::Machine::of(&view, &other.inventory.nodes[2], Default::default())
+    };
+    assert!(old_machine("192.168.2.99").is_rival(&view) && !old_machine("192.168.2.98").is_rival(&view));
     assert!(rivals(&back).is_empty(), "its own past is no rival");
     assert!(rivals(&other.off("n3")).is_empty(), "a host that is off may be either");
     records[3].addr = "127.0.0.1".to_owned();

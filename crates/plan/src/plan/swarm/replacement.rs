@@ -1,5 +1,6 @@
 //! Why `skep node replace` cannot put a new machine in the place of an old one. The new one need not be read for this.
 
+use skep_agent::backup::peers::Peer;
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::Node;
 
@@ -9,7 +10,27 @@ use crate::cluster::{ClusterView, Finding, is_labelled};
 
 /// The refusals for the chosen nodes. The inventory already has their new addresses.
 pub fn refusals(view: &ClusterView<'_>) -> Vec<Finding> {
-    view.chosen().flat_map(|node| still_on(view, node).into_iter().chain(only_manager(view, node))).collect()
+    let of_node = |node| {
+        still_on(view, node).into_iter().chain(only_manager(view, node)).chain(silent_holder(view, node))
+    };
+    view.chosen().flat_map(of_node).collect()
+}
+
+/// The new machine has to ask the holder of its backups what the old one has left there.
+fn silent_holder(view: &ClusterView<'_>, Node { name, .. }: &Node) -> Option<Finding> {
+    let settings = view.hosts.values().filter_map(|host| host.facts.backup.as_ref());
+    let noted = settings.filter_map(|has| Peer::holder_of(&has.peers, &name.0));
+    let others = noted.filter(|peer| peer.name != name.0);
+    let holders = Vec::from_iter(others.filter_map(|peer| view.inventory.node(&peer.name.as_str().into())));
+    let holder = &holders.first()?.name;
+    let message = format!("{holder} keeps the backups of {name}, and does not answer");
+    let help = format!(
+        "switch {holder} on, and run this command again; or let the other nodes do the work: `skep node lost {name}`"
+    );
+    holders
+        .iter()
+        .all(|holder| !view.hosts.contains_key(&holder.name))
+        .then(|| Finding::of(name, message, help))
 }
 
 fn still_on(view: &ClusterView<'_>, node: &Node) -> Vec<Finding> {

@@ -68,6 +68,17 @@ fn a_node_is_its_own_holder_only_until_there_is_another() {
 }
 
 #[test]
+fn a_node_is_not_replaced_while_its_holder_is_off() {
+    let refusals = |world: World| {
+        let all = crate::plan::swarm::replacement::refusals(&world.view());
+        Vec::from_iter(all.into_iter().map(|finding| finding.message))
+    };
+    let of_n2 = "n3 keeps the backups of n2, and does not answer".to_owned();
+    assert!(!refusals(set_up(&ALL).off("n2")).contains(&of_n2));
+    assert!(refusals(set_up(&ALL).off("n2").off("n3")).contains(&of_n2));
+}
+
+#[test]
 fn a_holder_that_leaves_hands_over_unless_it_is_off() {
     assert_eq!(shown(assigned(&set_up(&ALL), &ALL, &["n2".into()])), "n1:n3 n3:n1+n2 (n1 from n2)");
     assert_eq!(shown(assigned(&set_up(&ALL).off("n2"), &ALL, &["n2".into()])), "n1:n3 n3:n1+n2 (n1 again)");
