@@ -26,6 +26,7 @@ mod rows;
 mod served;
 mod shapes;
 mod stopwatch;
+mod unfinished;
 
 use std::fs;
 use std::path::PathBuf;

@@ -11,6 +11,7 @@ use super::home::Home;
 use super::kinds::Action;
 use super::life::Feature;
 use super::machines::{BOARDS, Fault};
+use super::unfinished::Day;
 use crate::common::random::Random;
 
 /// What happens while a command runs, some time after it has shown its plan.
@@ -204,6 +205,7 @@ pub(super) fn replace(home: &mut Home, random: &mut Random) -> Option<()> {
     let new = edits::spare(home, random)?;
     let dead = node(home, random, |node| !home.machines.is_on(node.board));
     let old = dead.or_else(|| node(home, random, |node| is_dispensable(home, node.board)))?;
+    let day = Day::begin(home, &[old.board]);
     cause(home, Fault::Power(old.board));
     home.lose_backups_on(old.board);
     flash(home, new);
@@ -215,7 +217,7 @@ pub(super) fn replace(home: &mut Home, random: &mut Random) -> Option<()> {
     for store in home.stores.iter_mut().filter(|store| has_disk && store.name.starts_with("/mnt/disk")) {
         store.board = Some(new.to_owned());
     }
-    home.skep(&format!("node replace {} root@{}", old.name, home.machines.address(new)));
+    day.end_with(home, &format!("node replace {} root@{}", old.name, home.machines.address(new)));
     if home.nodes().iter().all(|node| node.board != new) {
         home.machines.switch_off(new);
         if has_disk {

@@ -46,6 +46,8 @@ pub(super) struct Home<'m> {
     pub(super) last_services: Vec<Service>,
     pub(super) stuck: BTreeSet<String>,
     pub(super) lacks_sshd: bool,
+    /// The commands that the user owes after an unfinished day. They need a swarm.
+    pub(super) chores: Vec<String>,
     /// What happens during the next command.
     pub(super) disturbance: Option<Disturbance>,
     pub(super) failures: Vec<Failure>,
@@ -114,6 +116,7 @@ impl<'m> Home<'m> {
             last_services: Vec::new(),
             stuck: BTreeSet::new(),
             lacks_sshd: false,
+            chores: Vec::new(),
             disturbance: None,
             failures: Vec::new(),
             stopwatch: Stopwatch::default(),

@@ -204,6 +204,7 @@ impl Home<'_> {
 
     /// All rules that are about a state. Returns the status.
     pub(super) fn check(&mut self) -> Run {
+        self.do_chores();
         let view = self.calm();
         self.check_rows(&view);
         self.report(checker::second_swarm(&view, &self.boards()));

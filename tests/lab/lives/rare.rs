@@ -4,10 +4,10 @@ use std::fs;
 
 use super::commands::{node, run, some_limit};
 use super::faults::{announce, cause, flash, working};
-use super::files::Compose;
 use super::home::Home;
 use super::life::Feature;
 use super::machines::{Fault, SERVER, TAGS};
+use super::unfinished::Day;
 use crate::common::checker::Rule;
 use crate::common::checker::view::Service;
 use crate::common::random::Random;
@@ -59,10 +59,12 @@ pub(super) fn total_loss(home: &mut Home, random: &mut Random) -> Option<()> {
     if !home.machines.faults.is_empty() {
         return None;
     }
-    let key = home.machines.bench.lab().key().display().to_string();
-    if home.skep("volume backup").code != 0
-        || home.skep(&format!("swarm backup -o all.age -r {key}.pub")).code != 0
-    {
+    if home.skep("volume backup").code != 0 {
+        return Some(());
+    }
+    let (key, day) = (home.machines.bench.lab().key().display().to_string(), Day::begin(home, &[]));
+    if home.skep(&format!("swarm backup -o all.age -r {key}.pub")).code != 0 {
+        day.end(home);
         return Some(());
     }
     let mut boards = Vec::from_iter(home.nodes().iter().map(|node| node.board));
@@ -76,41 +78,26 @@ pub(super) fn total_loss(home: &mut Home, random: &mut Random) -> Option<()> {
     }
     home.machines.switch_on(&boards);
     home.forget_the_swarm();
-    run(home, &format!("swarm restore all.age -k {key}"))
+    day.end_with(home, &format!("swarm restore all.age -k {key}"));
+    Some(())
 }
 
 /// The node of a store dies, and the user gives it up.
 pub(super) fn lost(home: &mut Home, random: &mut Random) -> Option<()> {
     let board = random.pick(&home.stores)?.board.clone()?;
     let node = home.nodes().into_iter().find(|node| node.board == board)?;
+    let day = Day::begin(home, &[node.board]);
     cause(home, Fault::Power(node.board));
-    run(home, &format!("volume restore --lost {}", node.name))
+    day.end_with(home, &format!("volume restore --lost {}", node.name));
+    Some(())
 }
 
 /// A node dies, and the others get all its work.
 pub(super) fn give_up(home: &mut Home, random: &mut Random) -> Option<()> {
     let is_possible = home.nodes().len() > 2 && home.machines.faults.is_empty();
     let node = node(home, random, |node| is_possible && home.machines.disk.1 != Some(node.board))?;
-    cause(home, Fault::Power(node.board));
     lose_for_good(home, &format!("node lost {} --new-swarm", node.name));
     Some(())
-}
-
-/// Runs a rescue while the compose file has an edit that is not deployed, and then takes the edit back.
-fn with_unfinished_edit(home: &mut Home, rescue: &str) -> Run {
-    const WORD: u64 = 4_711_113;
-    let deployed = home.compose.clone();
-    home.write_compose(Compose { word: WORD, ..deployed.clone() });
-    let run = home.skep(rescue);
-    let has_edit =
-        home.calm().services().iter().any(|service| service.spec.to_string().contains(&WORD.to_string()));
-    home.write_compose(deployed);
-    if has_edit {
-        let is_named = run.stdout.contains("with all your edits");
-        home.report((!is_named).then(|| Rule::Truth.broken("a rescue has deployed an edit")));
-        super::edits::deploy(home);
-    }
-    run
 }
 
 /// Runs `skep node lost`, and pushes its inventory. The boards of those nodes never boot with their old cards again.
@@ -118,11 +105,12 @@ pub(super) fn lose_for_good(home: &mut Home, command: &str) -> Run {
     let lost = Vec::from_iter(
         home.nodes().into_iter().filter(|node| command.split(' ').any(|word| word == node.name)),
     );
+    let day = Day::begin(home, &Vec::from_iter(lost.iter().map(|node| node.board)));
     for node in &lost {
+        cause(home, Fault::Power(node.board));
         flash(home, node.board);
-        home.machines.faults.insert(Fault::Power(node.board));
     }
-    let run = with_unfinished_edit(home, command);
+    let run = day.end_with(home, command);
     let left = home.nodes();
     for node in lost.iter().filter(|node| left.iter().all(|own| own.name != node.name)) {
         home.machines.faults.remove(&Fault::Power(node.board));
