@@ -107,7 +107,7 @@ const WITH_NODES: &[Habit] = &[
     ("exec", "ssh"),
 ];
 
-/// The error for a command line that clap has refused. None if it is no known habit.
+/// The error for a command line that clap has refused. None if the words are not a known habit.
 pub(super) fn answer(error: &clap::Error, typed: &[OsString]) -> Option<Failure> {
     if !matches!(error.kind(), ErrorKind::InvalidSubcommand | ErrorKind::UnknownArgument) {
         return None;
@@ -159,9 +159,9 @@ fn leading_options(typed: &[&str]) -> usize {
 }
 
 /// The typed words without those of a guess. None if they do not have all of them.
-fn arguments_after<'w>(guess: &str, typed: &[&'w str]) -> Option<Vec<&'w str>> {
+fn arguments_after<'w>(guess: &'w str, typed: &[&'w str]) -> Option<Vec<&'w str>> {
     let (options, command): (Vec<_>, Vec<_>) = guess.split(' ').partition(|word| word.starts_with('-'));
-    let rest = typed.get(command.len()..).filter(|_| typed[..command.len()] == command[..])?;
+    let rest = typed.strip_prefix(&command[..])?;
     let has_options = options.iter().all(|option| rest.contains(option));
     has_options.then(|| rest.iter().copied().filter(|word| !options.contains(word)).collect())
 }

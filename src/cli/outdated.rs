@@ -94,7 +94,7 @@ fn rows<'a>(
     rejected: &Rejected,
 ) -> Vec<Row<'a>> {
     let is_taken_back = |service: &str, image: &str| {
-        let newest = found.digests.get(image).filter(|_| found.images.contains_key(service));
+        let newest = if found.images.contains_key(service) { found.digests.get(image) } else { None };
         rejected
             .get(service)
             .zip(newest)

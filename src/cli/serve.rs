@@ -262,7 +262,7 @@ async fn diff(common: &Common, sessions: &Sessions, exit_code: bool) -> Result<u
     Ok(if code == exit::PENDING && !exit_code { exit::OK } else { code })
 }
 
-/// Gives a word that is no pattern for any service the full name of the service that it may mean.
+/// Keeps the words that match a service as patterns, and turns the others into full names of services.
 fn patterns(run: &Run<'_>, swarm: &SwarmSnapshot, words: &[String]) -> Result<Vec<String>, Failure> {
     let pattern = |word: &String| {
         if names_a_service(run, swarm, word) { Ok(word.clone()) } else { select::full_name(swarm, word) }

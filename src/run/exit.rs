@@ -6,7 +6,7 @@ pub(crate) const OK: u8 = 0;
 pub(crate) const FAILED: u8 = 1;
 /// The command line or the inventory is wrong; skep connected to no host.
 pub(crate) const USAGE: u8 = 2;
-/// Changes are pending (only `plan`, `stack diff` and `outdated`, with `--exit-code`).
+/// Changes are pending (only with `--exit-code`).
 pub(crate) const PENDING: u8 = 3;
 /// The audit found errors.
 pub(crate) const FINDINGS: u8 = 4;
@@ -22,10 +22,7 @@ pub(crate) const ALL: &[(u8, &str)] = &[
     (OK, "done, or nothing to do"),
     (FAILED, "failed, or the plan of a stack was refused: the last lines say why, and what to run"),
     (USAGE, "the command line or the inventory is wrong; skep connected to no host"),
-    (
-        PENDING,
-        "changes are pending (only `skep plan`, `skep stack diff` and `skep outdated`, with `--exit-code`)",
-    ),
+    (PENDING, "changes are pending (only with `--exit-code`, as in `skep plan --exit-code`)"),
     (FINDINGS, "the audit found errors"),
     (UNREACHABLE, "some hosts could not be reached; skep finished the others"),
     (

@@ -94,7 +94,8 @@ impl TakenBack {
     }
 
     fn bad_image(&self, service: &str) -> Option<&String> {
-        self.rejected.get(service).filter(|_| self.retried.iter().all(|own| own != service))
+        let is_retried = self.retried.iter().any(|own| own == service);
+        if is_retried { None } else { self.rejected.get(service) }
     }
 
     /// A service that is created has no image that it could keep.

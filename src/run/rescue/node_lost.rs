@@ -47,7 +47,7 @@ pub(crate) struct Arguments {
     /// The nodes
     #[arg(required = true, value_name = "NODE", add = ArgValueCandidates::new(candidates::nodes))]
     nodes: Vec<NodeName>,
-    /// The node that gets their projects and shares [default: the one that has their backups]
+    /// The node that gets their projects and shares [default: one that fits them, if possible with their backups]
     #[arg(long, value_name = "NODE", add = ArgValueCandidates::new(candidates::nodes))]
     to: Option<NodeName>,
     #[command(flatten)]

@@ -101,8 +101,8 @@ impl Replaced {
             successors: &Default::default(),
         };
         let mut missed_data = BTreeMap::new();
-        for project in needs.projects.iter().filter(|_| !no_restore) {
-            if let Some(warning) = lost_data.about_missed(project) {
+        for project in &needs.projects {
+            if !no_restore && let Some(warning) = lost_data.about_missed(project) {
                 missed_data.insert(project.name.clone(), warning);
                 loss.stopped.insert(project.name.clone(), project.keys.clone());
             }

@@ -53,8 +53,8 @@ fn entry(common: &Common, stack: &str, sources: &Sources) -> Option<String> {
     let request = request(None, Some(stack), sources).ok()?;
     let folder = real_folder(&common.inventory)?;
     let relative = |file: &PathBuf| {
-        let real = real_folder(file).filter(|_| file.is_file())?.join(file.file_name()?);
-        Some(path_from(&folder, &real))
+        let real = real_folder(file)?.join(file.file_name()?);
+        file.is_file().then(|| path_from(&folder, &real))
     };
     let files: Option<Vec<_>> = request.files.iter().map(relative).collect();
     let env_files: Option<Vec<_>> = request.env_files.iter().map(relative).collect();

@@ -84,8 +84,8 @@ impl<'a> Table<'a> {
                 .sum::<usize>()
                 .saturating_sub(room + GAP.len())
         };
-        for name in self.optional.iter().filter(|_| !surface.verbose) {
-            if excess(&columns) > 0 {
+        for name in &self.optional {
+            if !surface.verbose && excess(&columns) > 0 {
                 columns.retain(|column| self.header[column.number] != *name);
             }
         }
