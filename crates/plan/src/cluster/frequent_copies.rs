@@ -4,7 +4,7 @@ use skep_agent::backup::folders::interval_for;
 use skep_agent::backup::peers::{NODES, Peer};
 use skep_agent::backup::standby::Pace;
 use skep_agent::backup::volume::SHARE;
-use skep_agent::backup::{Entry, Installed, stand_in};
+use skep_agent::backup::{Entry, Installed, Snapshot, stand_in};
 use skep_base::words::{list, rough_time};
 use skep_inventory::model::NodeName;
 
@@ -64,8 +64,14 @@ pub fn without_copy(view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> 
 
 /// Whether the newest backup is on a stand-in that answers.
 fn is_on_stand_in(view: &ClusterView<'_>, entry: &Entry) -> bool {
-    let node = entry.backup.as_ref().and_then(|last| stand_in::of_repository(last.node.as_ref()?));
-    node.is_some_and(|node| view.hosts.contains_key(&node.into()))
+    entry.backup.as_ref().and_then(stand_in_of).is_some_and(|(_, holder)| view.hosts.contains_key(&holder))
+}
+
+/// The name under which a stand-in has a backup, and that stand-in. None for a backup on the usual holder.
+pub fn stand_in_of(backup: &Snapshot) -> Option<(&str, NodeName)> {
+    let repository = backup.node.as_deref()?;
+    let holder = stand_in::of_repository(repository)?;
+    Some((repository.strip_suffix(holder)?.strip_suffix('+')?, holder.into()))
 }
 
 /// Reports the copies that are late. `now` is in seconds since 1970.

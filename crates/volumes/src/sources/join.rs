@@ -3,11 +3,12 @@
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::peers::{Holding, NODES, Peer};
 use skep_agent::backup::volume::{Volume, VolumeKind};
-use skep_agent::backup::{Installed, State};
+use skep_agent::backup::{Installed, Snapshot, State};
 use skep_agent::facts::Facts;
 use skep_agent::facts::hardware::DiskState;
 use skep_agent::server::data::{Answer, Measured};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::frequent_copies::stand_in_of;
 
 use super::{Asked, Sources, measure};
 use crate::{Catalog, MissingDisk, Repositories};
@@ -39,6 +40,7 @@ impl Catalog {
             catalog.ready = catalog.states.keys().cloned().collect();
         }
         catalog.add_stored(sources);
+        catalog.forget_lost_stand_ins(sources);
         for (node, answer) in &sources.answers {
             catalog.add_measured(node, answer, sources);
         }
@@ -153,6 +155,25 @@ impl Catalog {
         }
     }
 
+    /// A state still lists the backups on a stand-in that has left the inventory, or has got a new machine.
+    fn forget_lost_stand_ins(&mut self, sources: &Sources<'_>) {
+        let has_left = |holder: &NodeName| sources.inventory.is_some_and(|all| all.node(holder).is_none());
+        let lacks = |holder: &NodeName, of: &str| {
+            sources.answers.get(holder).is_some_and(|answer| {
+                answer.backups.is_some() && answer.holding.standing_in.iter().all(|own| own.repository != of)
+            })
+        };
+        let is_lost = |backup: &Snapshot| {
+            stand_in_of(backup).is_some_and(|(of, holder)| has_left(&holder) || lacks(&holder, of))
+        };
+        for entry in self.states.values_mut().flat_map(|state| state.volumes.values_mut()) {
+            entry.history.retain(|backup| !is_lost(backup));
+            if entry.backup.as_ref().is_some_and(is_lost) {
+                entry.backup = entry.history.last().cloned();
+            }
+        }
+    }
+
     fn add_measured(&mut self, node: &NodeName, answer: &Answer, sources: &Sources<'_>) {
         if !self.volumes.contains_key(node) {
             return;
@@ -185,5 +206,29 @@ impl Catalog {
         if is_used || (may_have_data && (is_followed || own.is_some())) {
             volumes.push(Volume { kind, ..own.unwrap_or_else(|| Volume::folder(name)) });
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_agent::backup::stored;
+    use skep_world::World;
+
+    use super::*;
+
+    #[test]
+    fn an_older_backup_counts_if_the_stand_in_of_the_newest_has_left() {
+        let newest = |stand_in: &str| {
+            let mut state = State::default();
+            for (id, node) in [("older", None), ("newer", Some(format!("n2+{stand_in}")))] {
+                state.add_backup("db", Snapshot { id: id.to_owned(), node, ..Snapshot::default() }, None);
+            }
+            let world = World::new("home").manager("n1").worker("n3");
+            let mut sources = Sources::of_inventory(&world.inventory);
+            let states = [("n2".to_owned(), state)].into();
+            sources.stored.insert(0, stored::Answer { states, ..Default::default() });
+            Catalog::new(&sources).newest_backup("db").unwrap().1.id.clone()
+        };
+        assert_eq!([newest("n3"), newest("n4")], ["newer", "older"]);
     }
 }

@@ -6,6 +6,7 @@ use skep_inventory::model::NodeName;
 
 use super::holders::{Assignment, gets_settings};
 use super::{BackupAction, is_newcomer, is_state_of, step};
+use crate::cluster::frequent_copies::stand_in_of;
 use crate::cluster::{ClusterView, DataRisk, Finding, Severity};
 use crate::plan::Step;
 
@@ -86,11 +87,27 @@ impl Assignment {
         with_data.map(warning).collect()
     }
 
-    /// Whether a node has data, and gets a new repository. That of its earlier name may move to the node itself.
+    /// Whether a node has data, and gets a new repository or has lost a stand-in. The repository of its earlier name may move
+    /// to the node itself.
     pub(super) fn needs_first_backup(&self, view: &ClusterView<'_>, node: &NodeName) -> bool {
         let has_new_name = view.hosts[node].facts.backup.iter().any(|has| !is_state_of(node, &has.state));
         let is_renamed = has_new_name && !self.peers.is_empty() && !is_newcomer(view, node);
-        (self.lost.contains_key(&node.0) || is_renamed) && has_backups(view, node)
+        let has_lost_backups = self.lost.contains_key(&node.0) || self.has_lost_stand_in(view, node);
+        (has_lost_backups || is_renamed) && has_backups(view, node)
+    }
+
+    /// Whether a stand-in has taken a newest backup of a node with it, and the usual holder can take a new one.
+    fn has_lost_stand_in(&self, view: &ClusterView<'_>, node: &NodeName) -> bool {
+        let is_lost = |(of, holder): (&str, NodeName)| {
+            let held = view.hosts.get(&holder).map(|host| &host.facts.surroundings.holding.standing_in);
+            self.peers.iter().all(|peer| peer.name != holder.0)
+                || held.is_some_and(|all| all.iter().all(|state| state.repository != of))
+        };
+        let entries = view.hosts[node].facts.backup.iter().flat_map(|has| has.state.volumes.values());
+        let newest = entries.filter(|entry| entry.presence.is_copied()).flat_map(|entry| &entry.backup);
+        let holder = Peer::holder_of(&self.peers, &node.0);
+        holder.is_some_and(|holder| view.hosts.contains_key(&holder.name.as_str().into()))
+            && newest.filter_map(stand_in_of).any(is_lost)
     }
 
     fn takes_backups(&self, node: &NodeName) -> bool {

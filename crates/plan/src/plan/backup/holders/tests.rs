@@ -1,4 +1,4 @@
-use skep_agent::backup::{Installed, State};
+use skep_agent::backup::{Installed, Snapshot, State};
 use skep_agent::resource::{Key, Observed, file};
 
 use super::*;
@@ -65,6 +65,23 @@ fn a_node_is_its_own_holder_only_until_there_is_another() {
     let world = set_up(&["n1"]);
     assert_eq!(shown(assigned(&world, &["n1"], &[])), "n1:n1+n2+n3 n2: n3:");
     assert_eq!(shown(assigned(&world, &ALL, &[])), "n1:n2+n3 n2:n1 n3: (n1 from n1)");
+}
+
+#[test]
+fn a_node_is_backed_up_again_when_the_stand_in_with_its_newest_backup_is_lost() {
+    let mut world = set_up(&ALL);
+    let on_n3 = Snapshot { node: Some("n1+n3".to_owned()), ..Snapshot::default() };
+    world.facts_mut("n1").backup.as_mut().unwrap().state.add_backup("db", on_n3, None);
+    let is_due = |world: &World, leaving: &[NodeName]| {
+        assigned(world, &ALL, leaving).needs_first_backup(&world.view(), &"n1".into())
+    };
+    world.facts_mut("n1").backup.as_mut().unwrap().state.repository = "nodes/n1".to_owned();
+    assert!(is_due(&world, &[]), "n3 has no such repository");
+    assert!(!is_due(&world.clone().off("n2"), &[]), "its holder is off");
+    assert!(!is_due(&world.clone().off("n3"), &[]), "the stand-in may come back");
+    world.facts_mut("n3").surroundings.holding.standing_in = vec![repository("n1")];
+    assert!(!is_due(&world, &[]));
+    assert!(is_due(&world, &["n3".into()]));
 }
 
 #[test]
