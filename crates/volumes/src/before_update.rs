@@ -187,14 +187,17 @@ pub fn last_well<'c>(catalog: &'c Catalog, service: &str, image: &str) -> Vec<Sa
     }
     all.sort_by_key(|saved| std::cmp::Reverse(saved.snapshot.time));
     let updates = Vec::from_iter(all.chunk_by(|one, other| one.of == other.of && one.image == other.image));
-    let mut chosen = match updates[..] {
-        [last, before, ..] if is_revert(&last[0], &before[0], image) => before.to_vec(),
-        [last, ..] => last.to_vec(),
-        [] => Vec::new(),
-    };
+    let place = usize::from(ends_with_revert(&updates, image));
+    let mut chosen = updates.get(place).map(|update| update.to_vec()).unwrap_or_default();
     let mut seen = BTreeSet::new();
     chosen.retain(|saved| seen.insert(saved.volume));
     chosen
+}
+
+/// The newest update comes first, and has led to `image`. An update that undoes a revert is a new try.
+fn ends_with_revert(updates: &[&[Saved<'_>]], image: &str) -> bool {
+    let [last, before, ..] = updates else { return false };
+    is_revert(&last[0], &before[0], image) && !ends_with_revert(&updates[1..], last[0].image)
 }
 
 /// Whether the last update has only taken back the one before it, so that its backup has the data of the bad image.
@@ -311,6 +314,16 @@ mod tests {
         {
             assert_eq!(is_revert(&saved(between), &saved(image), image), expected, "{image}");
         }
+    }
+
+    #[test]
+    fn an_update_that_undoes_a_revert_is_a_new_try() {
+        let (of, snapshot) = (&NodeName::from("n1"), &Snapshot::default());
+        let [x, y] = ["db:x", "db:y"].map(|image| [Saved { volume: "rows", of, snapshot, image }]);
+        assert!(!ends_with_revert(&[&x], "db:y"));
+        assert!(ends_with_revert(&[&y, &x], "db:x"));
+        assert!(!ends_with_revert(&[&x, &y, &x], "db:y"));
+        assert!(ends_with_revert(&[&y, &x, &y, &x], "db:x"));
     }
 
     #[test]
