@@ -19,6 +19,9 @@ pub const NODE_LABEL: &str = "skep.node";
 /// The label of a drained member that is off on purpose.
 pub const AWAY: &str = "skep.away";
 
+/// This and the name of a Compose project are the key of a label of its member.
+pub const PROJECT_ON_NODE: &str = "skep.project.";
+
 /// The label of a container with the name of its service.
 pub(crate) const SERVICE: &str = "com.docker.swarm.service.name";
 

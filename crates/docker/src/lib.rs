@@ -96,7 +96,8 @@ pub use gateway_bridge::GatewayBridge;
 pub use info::{ClusterInfo, Info, Membership};
 pub use json::{id, items, read_all, text};
 pub use labels::{
-    AWAY, COMPOSE_HASH, COMPOSE_PROJECT, IMAGE, Labelled, Labels, NAMESPACE, NODE_LABEL, VERSION_OF, of_stack,
+    AWAY, COMPOSE_HASH, COMPOSE_PROJECT, IMAGE, Labelled, Labels, NAMESPACE, NODE_LABEL, PROJECT_ON_NODE,
+    VERSION_OF, of_stack,
 };
 pub use member::{Availability, Member, MemberRole, MemberState, Reachability};
 pub use platform::Platform;

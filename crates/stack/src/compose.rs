@@ -25,7 +25,7 @@ pub use service::{ProjectService, Storage, VERSION_LABEL};
 
 /// This and the name of a project are the key of a label of its member. The value has the keys of its services, between commas.
 /// So the swarm knows what is lost with a node.
-pub const LABEL: &str = "skep.project.";
+pub const LABEL: &str = skep_docker::PROJECT_ON_NODE;
 
 /// The key of a project's label.
 pub fn label_key(project: &str) -> String {

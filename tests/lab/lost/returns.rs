@@ -137,6 +137,8 @@ fn comes_back(bench: &Bench) {
     writes(bench, "n2", "shed_data", "old");
     shown(bench, &format!("node add root@{} --name n2", bench.address("n2")));
     assert_eq!(bench.on("n2", "docker ps -aqf name=shed"), "");
+    let labels = bench.on("n1", "docker node inspect -f '{{.Spec.Labels}}' $(docker node ls -q)");
+    assert_eq!(labels.matches("skep.project.shed").count(), 1, "{labels}");
     skep(bench, "plan --exit-code").exits(0);
     assert_eq!(shown(bench, "status").matches("shed_app").count(), 1);
 

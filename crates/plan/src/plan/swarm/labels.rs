@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::folders::labelled_volume;
 use skep_agent::facts::SwarmNode;
+use skep_docker::PROJECT_ON_NODE;
 use skep_inventory::hardware;
 use skep_inventory::model::Node;
 
@@ -49,8 +50,9 @@ impl Planner<'_> {
         let rejoin = actions.clone().find(|action| matches!(action, SwarmAction::Rejoin { .. }));
         if let Some(SwarmAction::Rejoin { node_id, .. }) = rejoin {
             let mut labels = self.labels_before_removal(node).cloned().unwrap_or_default();
-            // A volume that was restored elsewhere meanwhile has only an old copy here.
-            labels.retain(|key, _| labelled_volume(key).is_none() || !self.is_taken(key));
+            // A volume or a project that has gone elsewhere meanwhile has only an old copy here.
+            let has_one_home = |key: &str| labelled_volume(key).is_some() || key.starts_with(PROJECT_ON_NODE);
+            labels.retain(|key, _| !has_one_home(key) || !self.is_taken(key));
             // Any other record with its name may be that of the machine which it replaces.
             let (own, others): (Vec<_>, Vec<_>) = ghosts.into_iter().partition(|ghost| ghost.id == *node_id);
             labels.extend(for_new_machine(self.view, inherited(self.view, node, &others)));
