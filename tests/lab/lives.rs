@@ -117,6 +117,8 @@ const NEW_LOGIN: &str = "5 trixie 3 1 Backup Floating Folder Holders
     purge 1
     add 1
     replace 1
+    heal 0
+    advice 0
     total-loss 1   # with all backups, so the folder has to start empty";
 
 /// Where runs keep the pairs that they have seen, and the scripts and logs of their lives.
@@ -131,7 +133,7 @@ fn folder() -> PathBuf {
 fn run(setting: &Setting) {
     if let Ok(text) = std::env::var("SKEP_LIFE") {
         let life = Life::read(&text);
-        return if number("SKEP_SHRINK").is_some() { shrink(life) } else { live(vec![life]) };
+        return if number("SKEP_SHRINK").is_some() { shrink(life) } else { drop(live(vec![life])) };
     }
     let mut lives = match (number("SKEP_RANDOM_SEED"), number("SKEP_RANDOM_RUNS")) {
         (None, Some(runs)) => Pairs::read().choose(setting, runs),
@@ -144,15 +146,17 @@ fn run(setting: &Setting) {
     live(lives);
 }
 
-/// Lives the life that a script describes.
+/// Lives the life that a script describes. Each of its steps must find something to work on.
 pub(crate) fn follow(script: &str) {
-    live(vec![Life::read(script)]);
+    let lived = live(vec![Life::read(script)]);
+    let idle = lived.iter().flat_map(|life| &life.steps).find(|step| step.done.is_empty());
+    assert_eq!(idle.map(|step| step.kind.name), None, "this step has done nothing");
 }
 
-/// Lives of one release share a lab. Each begins with blank cards.
-fn live(lives: Vec<Life>) {
+/// Lives of one release share a lab. Each begins with blank cards. Returns them with what their steps have done.
+fn live(lives: Vec<Life>) -> Vec<Life> {
     let most_failures = number("SKEP_LIFE_FAILURES").unwrap_or(5) as usize;
-    let mut failed = Vec::new();
+    let (mut lived, mut failed) = (Vec::new(), Vec::new());
     for lives in lives.chunk_by(|one, other| one.release == other.release) {
         let mut machines = Machines::new(&lives[0].release);
         for life in lives {
@@ -167,10 +171,12 @@ fn live(lives: Vec<Life>) {
                 println!("{}to shrink it: SKEP_SHRINK=1 sh {file}", life.script());
                 failed.push(life.seed);
             }
+            lived.push(done);
         }
     }
     println!("{}; the logs are in {}", Pairs::read(), folder().display());
     assert!(failed.is_empty(), "the lives of these seeds have broken rules: {failed:?}");
+    lived
 }
 
 /// Writes the script of a life to a file. Returns its path.

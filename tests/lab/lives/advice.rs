@@ -104,6 +104,7 @@ impl Home<'_> {
 
     fn obey(&mut self, command: &str) -> Run {
         if command.starts_with("node lost") {
+            let command = command.trim_end_matches(" --new-swarm");
             return super::rare::lose_for_good(self, &format!("{command} --new-swarm"));
         }
         if command.starts_with("swarm recover") {

@@ -105,6 +105,10 @@ pub(super) fn lose_for_good(home: &mut Home, command: &str) -> Run {
     let lost = Vec::from_iter(
         home.nodes().into_iter().filter(|node| command.split(' ').any(|word| word == node.name)),
     );
+    // The same command finishes a loss whose nodes have left the inventory.
+    if lost.is_empty() {
+        return home.skep(command);
+    }
     let day = Day::begin(home, &Vec::from_iter(lost.iter().map(|node| node.board)));
     for node in &lost {
         cause(home, Fault::Power(node.board));

@@ -16,7 +16,7 @@ use crate::common::checker::{Broken, Rule};
 use crate::support::Run;
 
 /// The failing stack. It comes after the home's own in the inventory.
-const FAILING: &str = "zoo";
+const FAILING: &str = "zebra";
 /// The variable that is deployed and rolled back.
 const TAKEN_BACK: u64 = 4_711_113;
 /// With one of these, a plan says that it deploys the user's files.
@@ -137,8 +137,8 @@ fn add_failing_stack(home: &mut Home) {
         "deploy": {"restart_policy": {"delay": "2s"}},
     });
     let file = json!({"services": {"app": service}, "networks": {"host": {"external": true}}});
-    home.write("zoo.yml", &file.to_string());
-    home.edit("add a failing stack", |all| all["stacks"][FAILING] = json!({"files": ["zoo.yml"]}));
+    home.write("failing.yml", &file.to_string());
+    home.edit("add a failing stack", |all| all["stacks"][FAILING] = json!({"files": ["failing.yml"]}));
     home.skep(&format!("stack deploy {FAILING}"));
 }
 
