@@ -142,7 +142,7 @@ fn await_loss(flow: &Workflow<'_>) -> Result<bool, Failure> {
     if !flow.run.choices.no_restore {
         loss::refuse(&open)?;
     }
-    Ok(!open.nodes.is_empty())
+    Ok(open.finding().is_some())
 }
 
 /// Runs each stage that has what it needs. Returns why the first one has halted, if one has.

@@ -208,7 +208,7 @@ fn from_backup() {
 }
 
 /// Kills a command when a step with these words begins.
-fn kill_at(bench: &Bench, command: &str, moment: &str) {
+pub(crate) fn kill_at(bench: &Bench, command: &str, moment: &str) {
     let mut run = bench.start(&Vec::from_iter(command.split(' ').chain(["--yes", "--json"])));
     let mut events = BufReader::new(run.stdout.take().unwrap())
         .lines()

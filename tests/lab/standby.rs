@@ -26,6 +26,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_second_node_takes_over_the_backups_of_the_first", holders::second_machine),
         ("a_node_command_leaves_nothing_for_the_next_plan", node_commands::leave_nothing),
         ("a_new_machine_starts_no_project_without_its_data", node_commands::replace_without_data),
+        ("only_the_same_command_finishes_a_killed_replacement", node_commands::killed_replace),
         ("a_replaced_node_gets_its_service_and_project_though_a_backup_fails", node_commands::replace),
     ]
 }

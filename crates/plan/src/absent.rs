@@ -9,7 +9,7 @@ use skep_agent::marks::ABSENT;
 use skep_agent::resource::{Key, Observed, file};
 use skep_inventory::model::NodeName;
 
-pub use self::loss::{COMMAND, Comeback, Loss};
+pub use self::loss::{COMMAND, Comeback, Loss, Replacement};
 use crate::cluster::{ClusterView, Host};
 
 const VERSION: u32 = 1;
@@ -22,7 +22,7 @@ pub struct Absent {
     revision: u64,
     /// The nodes that are off on purpose. While the swarm has a leader, its labels count instead.
     pub away: BTreeSet<NodeName>,
-    /// What an unfinished `skep node lost` has begun.
+    /// What an unfinished `skep node lost` or `skep node replace` has begun.
     pub loss: Option<Loss>,
 }
 
@@ -65,6 +65,20 @@ impl Absent {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_replacement_is_unfinished_only_while_the_inventory_has_its_machine() {
+        let note = Absent::read(
+            r#"{"version":1,"revision":1,"away":[],"loss":{"nodes":[],"words":["n2","root@10.0.0.9"],"heirs":{},"machines":[],
+            "stopped":{},"comeback":"undisturbed","projects":["shed"],"replacement":{"node":"n2","address":"10.0.0.9"}}}"#,
+        );
+        let mut world = crate::world::World::new("home").manager("n1").worker("n2");
+        let loss = note.loss.unwrap();
+        assert_eq!(loss.clone().unfinished(&world.inventory).finding(), None);
+        world.node_mut("n2").address = "10.0.0.9".to_owned();
+        let help = loss.unfinished(&world.inventory).finding().unwrap().help();
+        assert!(help.contains("`skep node replace n2 root@10.0.0.9`"), "{help}");
+    }
 
     #[test]
     fn version_1_is_read_and_only_a_change_makes_a_newer_note() {

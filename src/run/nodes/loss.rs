@@ -42,13 +42,13 @@ pub(crate) fn on_computer(common: &Common) -> Result<Option<Loss>, Failure> {
     })
 }
 
-/// The loss that a run on any computer has begun, for the nodes that have left the inventory.
+/// The loss or replacement that a run on any computer has begun, as far as the inventory has it.
 pub(crate) fn unfinished(common: &Common, view: &ClusterView<'_>) -> Result<Loss, Failure> {
     let loss = Absent::of(view).loss.or(on_computer(common)?);
-    Ok(loss.unwrap_or_default().still_open(view.inventory, &[]))
+    Ok(loss.unwrap_or_default().unfinished(view.inventory))
 }
 
-/// Fails if a node is lost.
+/// Fails if something is open.
 pub(crate) fn refuse(loss: &Loss) -> Result<(), Failure> {
     loss.finding().map_or(Ok(()), |open| Err(Failure::new(exit::REFUSED, &open.message).help(open.help())))
 }

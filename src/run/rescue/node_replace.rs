@@ -7,7 +7,7 @@ use skep_event::Command;
 use skep_inventory::HostArg;
 use skep_inventory::edit::set_host;
 use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::absent::Loss;
+use skep_plan::absent::{Loss, Replacement};
 use skep_plan::cluster::{Choices, Finding};
 use skep_plan::plan::swarm::replacement;
 use skep_volumes::lost_data::LostData;
@@ -36,8 +36,13 @@ pub(crate) async fn run(
     let old = load_without_files(common)?;
     let change = InventoryChange::prepare(common, |path, text| set_host(path, text, &node.0, &host))?;
     check_only_node_is_off(common, &old, &host.host).await?;
-    let Replaced { loss, saved_projects, missed_data } =
+    let Replaced { mut loss, saved_projects, missed_data } =
         Box::pin(Replaced::read(common, &old, &node, no_restore)).await?;
+    // Without projects, `skep up` can finish the run.
+    if !loss.projects.is_empty() {
+        loss.words = words(&node, &host, no_restore);
+        loss.replacement = Some(Replacement { node: node.clone(), address: host.host.clone() });
+    }
     let stopped = |name: &String| (name.clone(), loss.stopped.get(name).cloned().unwrap_or_default());
     let policy = Policy {
         has_new_machine: true,
@@ -57,6 +62,13 @@ pub(crate) async fn run(
         ..request
     })
     .await
+}
+
+/// What the user has typed after the command.
+fn words(node: &NodeName, host: &HostArg, no_restore: bool) -> Vec<String> {
+    let words =
+        [Some(node.to_string()), Some(host.to_string()), no_restore.then(|| "--no-restore".to_owned())];
+    words.into_iter().flatten().collect()
 }
 
 /// What has run on the old machine.

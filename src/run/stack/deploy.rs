@@ -346,7 +346,7 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
 async fn await_loss(flow: &Workflow<'_>, stack: &str) -> Result<(), Failure> {
     for session in flow.fleet.sessions.values() {
         let open = absent::read(session).await?.loss.filter(|loss| loss.holds_up(stack));
-        loss::refuse(&open.unwrap_or_default().still_open(flow.run.inventory, &[]))?;
+        loss::refuse(&open.unwrap_or_default().unfinished(flow.run.inventory))?;
     }
     Ok(())
 }

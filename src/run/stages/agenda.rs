@@ -89,6 +89,11 @@ impl Agenda {
         is_done(Stage::LostData) && (!self.holds_back || (is_done(Stage::Stacks) && is_done(Stage::WhatRan)))
     }
 
+    /// Whether this run has tried to give a new machine its projects. One that fails must not hold up `skep up`.
+    pub(in crate::run) fn has_ended_replacement(&self) -> bool {
+        self.loss.replacement.is_some() && self.outcomes.has_tried(Stage::WhatRan)
+    }
+
     pub(in crate::run) fn include_followers(&self, choices: &mut Choices) {
         choices.limit = choices.limit.as_ref().map(|limit| limit | &self.followers);
     }

@@ -11,7 +11,7 @@ use skep_exec::fleet;
 use skep_plan::plan::{self, Action, PhaseName, Plan, Step};
 use skep_view::report::Cue;
 
-use super::{Agenda, Outcome};
+use super::{Agenda, Outcome, absences};
 use crate::run::exit::Halt;
 use crate::run::workflow::Workflow;
 use crate::run::{Fleet, Run, gate, inventory_change};
@@ -30,6 +30,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     if flow.run.stop.is_asked() || !(is_agreed || flow.ask("Do the first logins?")) {
         return Outcome::Halted(Halt::Declined);
     }
+    absences::note_replacement(flow.connections(), &agenda.loss).await;
     if !inventory_change::write_edit(&mut flow.run) {
         return Outcome::FAILED;
     }

@@ -11,7 +11,7 @@ use skep_plan::plan::{self, Plan};
 use skep_stack::share_trial;
 
 use super::shares::Arrivals;
-use super::{Agenda, Outcome, Stage, floating, last_hooks, outlook, serve_setup};
+use super::{Agenda, Outcome, Stage, absences, floating, last_hooks, outlook, serve_setup};
 use crate::run::checks::{joined, shares};
 use crate::run::console::ask;
 use crate::run::nodes::connections::Connections;
@@ -108,6 +108,7 @@ async fn carry_out(
     if keeps_inventory(flow.connections(), &plan) {
         return Err(Outcome::Open);
     }
+    absences::note_replacement(flow.connections(), &agenda.loss).await;
     if !inventory_change::write_edit(&mut flow.run) {
         return Err(Outcome::FAILED);
     }

@@ -48,6 +48,11 @@ impl Outcomes {
         })
     }
 
+    /// Whether a stage has come to its end, well or not.
+    pub(in crate::run) fn has_tried(&self, stage: Stage) -> bool {
+        [Outcome::Done, Outcome::FAILED].iter().any(|outcome| self.0.contains(&(stage, *outcome)))
+    }
+
     /// Why the first stage has halted. None if none has.
     pub(in crate::run) fn halt(&self) -> Option<Halt> {
         self.0.iter().find_map(|(_, outcome)| match outcome {

@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::{NODES, lab, sections};
+use crate::lost::kill_at;
 use crate::support::Bench;
 use crate::volumes::store::{self, in_task, shows, switch_off};
 use crate::volumes::{NAS, skep};
@@ -54,9 +55,8 @@ pub(super) fn leave_nothing() {
     assert_eq!(bench.on("n1", "cat /srv/peers"), "3");
 }
 
-/// The project `shop` has a backup, but the new machine has files in its volume. The project `late` has none.
-pub(super) fn replace_without_data() {
-    let bench = &lab("no-data", None);
+/// n2 runs `shop`, which has a backup and an edit that is not deployed, and `late`, which has no backup.
+fn with_two_projects(bench: &Bench) {
     let write = |name: &str, keys: &str| {
         let text = format!(
             "services: {{till: {{<<: *store, {keys}, volumes: ['sales:/data']}}}}\nvolumes: {{sales: }}\n"
@@ -77,6 +77,12 @@ pub(super) fn replace_without_data() {
     skep(bench, "stack deploy late").exits(0);
 
     write("shop", "deploy: {}, hostname: edited");
+}
+
+/// The project `shop` has a backup, but the new machine has files in its volume. The project `late` has none.
+pub(super) fn replace_without_data() {
+    let bench = &lab("no-data", None);
+    with_two_projects(bench);
     bench.on(
         "n4",
         "echo other >$(docker volume inspect -f '{{.Mountpoint}}' $(docker volume create shop_sales))/page",
@@ -95,6 +101,25 @@ pub(super) fn replace_without_data() {
     shows(bench, "n4", "shop-till", "sold");
     assert_ne!(bench.on("n4", "docker inspect -f '{{.Config.Hostname}}' shop-till-1"), "edited\n");
     skep(bench, replace).exits(0).never("stays stopped");
+}
+
+/// After the kill, `skep up` would give `shop` its edit, and start `late` empty.
+pub(super) fn killed_replace() {
+    let bench = &lab("killed", None);
+    with_two_projects(bench);
+    switch_off(bench, "n2");
+    let replace = &format!("node replace n2 root@{}", bench.address("n4"));
+    kill_at(bench, replace, "label skep.node=n2");
+    let advice = format!("`skep {replace}`");
+    skep(bench, "status").prints("the new machine of n2 has not yet got late and shop").prints(&advice);
+    for command in ["up", "stack deploy late"] {
+        skep(bench, command).exits(6).says(&advice);
+    }
+    skep(bench, replace).exits(0).prints("late stays stopped");
+    shows(bench, "n4", "shop-till", "sold");
+    assert_ne!(bench.on("n4", "docker inspect -f '{{.Config.Hostname}}' shop-till-1"), "edited\n");
+    assert_eq!(bench.on("n4", "docker ps -qf name=late-till"), "");
+    skep(bench, "up").exits(0);
 }
 
 /// n2 has a service and a project, and holds the backups of n1, whose next backup fails.

@@ -1,5 +1,5 @@
 //! What `skep node lost` knows of the lost nodes until their work runs again. The inventory no longer has them, and there may be
-//! no swarm yet.
+//! no swarm yet. `skep node replace` notes the projects of its old machine in the same way.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,6 +42,18 @@ pub struct Loss {
     /// The other nodes that were off on purpose. A new swarm does not know that.
     #[serde(default)]
     pub away: BTreeSet<NodeName>,
+    /// The new machine that has yet to get the `projects`. Then there are no `nodes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replacement: Option<Replacement>,
+}
+
+/// A node that gets another machine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replacement {
+    /// Its name.
+    pub node: NodeName,
+    /// The `address` of that machine.
+    pub address: String,
 }
 
 /// How the services of the swarm come back after a loss.
@@ -73,13 +85,32 @@ impl Loss {
         if self.nodes.is_empty() { Self::default() } else { self }
     }
 
+    /// What holds up other commands.
+    #[must_use]
+    pub fn unfinished(self, inventory: &Inventory) -> Self {
+        if self.is_replacement_in(inventory) { self } else { self.still_open(inventory, &[]) }
+    }
+
+    /// Whether the inventory has the new machine of a replacement. The user may have taken that edit back.
+    pub fn is_replacement_in(&self, inventory: &Inventory) -> bool {
+        let is_listed =
+            |new: &Replacement| inventory.node(&new.node).is_some_and(|it| it.address == new.address);
+        self.replacement.as_ref().is_some_and(is_listed)
+    }
+
     /// Whether a deployment of this stack could start it without its data.
     pub fn holds_up(&self, stack: &str) -> bool {
         self.comeback == Comeback::FromFiles || self.projects.contains(stack)
     }
 
-    /// The error for a status, and for a run that has to wait. None if no node is lost.
+    /// The error for a status, and for a run that has to wait. None if nothing is open.
     pub fn finding(&self) -> Option<Finding> {
+        if let Some(Replacement { node, .. }) = &self.replacement {
+            let projects = list(&Vec::from_iter(&self.projects));
+            let message = format!("the new machine of {node} has not yet got {projects}");
+            let next = NextCommand::Finish(format!("node replace {}", self.words.join(" ")));
+            return Some(Finding::error(message).then_run(next));
+        }
         let message = format!("the work of {} has not yet gone to the other nodes", list(&self.nodes));
         let next = NextCommand::Finish(format!("{COMMAND} {}", self.words.join(" ")));
         (!self.nodes.is_empty()).then(|| Finding::error(message).then_run(next))
