@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::places::{SETTINGS, STATE_FILE, STATE_TAG};
+use super::owner::Tagged;
+use super::places::{MACHINE_TAG, SETTINGS, STATE_FILE, STATE_TAG};
 use super::restic::Restic;
 use super::{State, now};
 use crate::host::{Fault, Host};
@@ -58,10 +59,44 @@ fn newest(restic: &Restic<'_>) -> Answer {
 
 fn in_repository(restic: &Restic<'_>) -> Answer {
     let snapshots = restic.glance(&restic.own())?.unwrap_or_default();
-    if !snapshots.iter().any(|one| one.has(STATE_TAG)) {
-        return Ok(SavedProjects::default());
+    for state in last_states(&snapshots) {
+        let text = restic.read(&restic.own(), &["dump", &state.id, STATE_FILE])?;
+        let saved = serde_json::from_slice(text.as_bytes()).ok().map(|stored: Stored| stored.projects);
+        if let Some(saved) = saved.filter(SavedProjects::is_known) {
+            return Ok(saved);
+        }
     }
-    let text = restic.read(&restic.own(), &["dump", "--tag", STATE_TAG, "latest", STATE_FILE])?;
-    let saved = serde_json::from_slice(text.as_bytes()).ok().map(|stored: Stored| stored.projects);
-    Ok(saved.filter(SavedProjects::is_known).unwrap_or_default())
+    Ok(SavedProjects::default())
+}
+
+/// The newest state, and the newest one of another machine. A new machine stores its state before it gets the projects.
+fn last_states(snapshots: &[Tagged]) -> Vec<&Tagged> {
+    let mut states = snapshots.iter().rev().filter(|one| one.has(STATE_TAG));
+    let Some(newest) = states.next() else { return Vec::new() };
+    let earlier = states.find(|one| one.value(MACHINE_TAG) != newest.value(MACHINE_TAG));
+    [newest].into_iter().chain(earlier).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_state_of_the_earlier_machine_comes_second() {
+        let snapshot = |(id, kind, machine): (&str, &str, &str)| Tagged {
+            id: id.to_owned(),
+            tags: vec![kind.to_owned(), format!("{MACHINE_TAG}{machine}")],
+        };
+        let all = [
+            ("a", STATE_TAG, "old"),
+            ("b", STATE_TAG, "old"),
+            ("c", "volume", "old"),
+            ("d", STATE_TAG, "new"),
+            ("e", STATE_TAG, "new"),
+        ]
+        .map(snapshot);
+        let ids = |all| Vec::from_iter(last_states(all).into_iter().map(|one| one.id.as_str()));
+        assert_eq!(ids(&all), ["e", "b"]);
+        assert_eq!(ids(&all[..3]), ["b"]);
+    }
 }
