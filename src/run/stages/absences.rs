@@ -10,8 +10,10 @@ use crate::run::nodes::connections::Connections;
 use crate::run::nodes::{absent, old_machines};
 use crate::run::workflow::Workflow;
 
-/// Tells all hosts that a new machine lacks its projects. After a kill, `skep up` would deploy the user's edits in their place.
+/// Notes the old machine of a node, and that its new one lacks its projects. After a kill, the inventory no longer has the old one,
+/// and `skep up` would deploy the user's edits.
 pub(super) async fn note_replacement(connections: Connections<'_>, loss: &Loss) {
+    old_machines::remember_replaced(connections).await;
     let view = &connections.view();
     let lacks_a_project = loss.projects.iter().any(|name| what_ran::is_arriving(connections, loss, name));
     let has_lost_nodes = Absent::of(view).loss.is_some_and(|other| !other.nodes.is_empty());

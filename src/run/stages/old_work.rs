@@ -1,8 +1,8 @@
-//! The stage for a machine that was given up, and is in the inventory again. It ends the old work before the machine joins.
+//! The stage for a machine that was given up or purged, and is in the inventory again. It ends the old work before the machine joins.
 
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::membership;
 use skep_plan::cluster::on_disk::OnDisk;
+use skep_plan::cluster::{Host, membership};
 use skep_plan::loss::swarm::set_aside;
 use skep_plan::old_machines::{Machines, end_work};
 use skep_plan::plan::{PhaseName, Plan};
@@ -57,7 +57,21 @@ fn nodes(connections: Connections<'_>) -> Vec<NodeName> {
     nodes.retain(|node| {
         OnDisk::read(&view.hosts[node]).is_some() || !Note::on_host(&view.hosts[node]).is_empty()
     });
-    nodes
+    let spares = view.chosen().map(|node| &node.name).filter(|node| is_used_spare(connections, node));
+    let spares = Vec::from_iter(spares.filter(|node| !nodes.contains(node)).cloned());
+    [nodes, spares].concat()
+}
+
+/// Whether the new machine of a node is in no swarm, and still has projects of this inventory from an earlier time.
+pub(super) fn is_used_spare(connections: Connections<'_>, node: &NodeName) -> bool {
+    let Connections { run, fleet, .. } = connections;
+    let has_old_project = |host: &Host| {
+        let is_ours = |note: &Note| run.inventory.compose_on(&note.name) == Some(node);
+        OnDisk::read(host).is_none() && Note::on_host(host).iter().any(is_ours)
+    };
+    run.policy.has_new_machine
+        && run.choices.includes(node)
+        && fleet.hosts.get(node).is_some_and(has_old_project)
 }
 
 fn steps(connections: Connections<'_>, nodes: &[NodeName]) -> Plan {

@@ -21,7 +21,7 @@ use skep_stack::recovery::starting_on;
 use skep_stack::sync::local::LocalFiles;
 use skep_stack::{trial, volumes};
 
-use super::{Agenda, Outcome};
+use super::{Agenda, Outcome, old_work};
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
@@ -84,10 +84,11 @@ pub(super) fn is_arriving(connections: Connections<'_>, loss: &Loss, name: &str)
     }
 }
 
-/// None if the node of the project was not read.
+/// None if the node of the project was not read. What a spare machine has from an earlier time does not count.
 pub(in crate::run) fn has_project(connections: Connections<'_>, name: &str) -> Option<bool> {
-    let host = connections.fleet.hosts.get(connections.run.inventory.compose_on(name)?)?;
-    Some(Note::on_host(host).iter().any(|note| note.name == name))
+    let node = connections.run.inventory.compose_on(name)?;
+    let has_note = Note::on_host(connections.fleet.hosts.get(node)?).iter().any(|note| note.name == name);
+    Some(has_note && !old_work::is_used_spare(connections, node))
 }
 
 pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outcome {

@@ -103,7 +103,7 @@ pub(super) fn replace_without_data() {
     skep(bench, replace).exits(0).never("stays stopped");
 }
 
-/// After the kill, `skep up` would give `shop` its edit, and start `late` empty.
+/// After the kill, `skep up` would give `shop` its edit, and start `late` empty. A used spare would start `shop` on its old data.
 pub(super) fn killed_replace() {
     let bench = &lab("killed", None);
     with_two_projects(bench);
@@ -120,6 +120,24 @@ pub(super) fn killed_replace() {
     assert_ne!(bench.on("n4", "docker inspect -f '{{.Config.Hostname}}' shop-till-1"), "edited\n");
     assert_eq!(bench.on("n4", "docker ps -qf name=late-till"), "");
     skep(bench, "up").exits(0);
+
+    // The old machine becomes the spare, and has older data.
+    bench.lab().start_node("n2").unwrap();
+    bench.awake(&["n2"]);
+    skep(bench, "status").prints("the old machine of n2 is on again");
+    skep(bench, &format!("node rm {} --purge", bench.address("n2"))).exits(0);
+    bench.on("n4", &in_task("shop-till", "echo newer >/data/page"));
+    skep(bench, "volume backup").exits(0);
+    bench.lab().stop_node("n4").unwrap();
+    bench.settles("n1", |members| members.iter().any(|member| member.contains("Down")));
+    skep(bench, &format!("node replace n2 root@{}", bench.address("n2")))
+        .exits(1)
+        .prints("get shop as it ran at its last backup");
+    assert_eq!(bench.on("n2", "docker ps -qf name=-till"), "");
+    for command in ["volume restore shop_sales", "stack start shop"] {
+        skep(bench, command).exits(0);
+    }
+    shows(bench, "n2", "shop-till", "newer");
 }
 
 /// n2 has a service and a project, and holds the backups of n1, whose next backup fails.
