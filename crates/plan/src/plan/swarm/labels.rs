@@ -30,16 +30,19 @@ impl Planner<'_> {
         self.view.chosen().flat_map(steps).collect()
     }
 
-    /// The kept labels of a node, without those of volumes that have gone on elsewhere.
+    /// The kept labels of a node, without those of volumes and projects that have gone on elsewhere.
     fn still_valid(&self, mut kept: Labels) -> Labels {
         kept.retain(|key, value| {
-            labelled_volume(key).is_none() || Place::read(value) == Some(Place::Here) || !self.is_taken(key)
+            let has_the_data = labelled_volume(key).is_some() && Place::read(value) == Some(Place::Here);
+            has_the_data || !self.has_gone_elsewhere(key)
         });
         kept
     }
 
-    fn is_taken(&self, key: &str) -> bool {
-        self.membership.records().any(|record| record.labels.contains_key(key))
+    /// Whether a label is that of a volume or a project, and a member has it.
+    fn has_gone_elsewhere(&self, key: &str) -> bool {
+        let has_one_home = labelled_volume(key).is_some() || key.starts_with(PROJECT_ON_NODE);
+        has_one_home && self.membership.records().any(|record| record.labels.contains_key(key))
     }
 
     fn label(&self, node: &Node, mut earlier: Labels) -> Option<Step> {
@@ -51,8 +54,7 @@ impl Planner<'_> {
         if let Some(SwarmAction::Rejoin { node_id, .. }) = rejoin {
             let mut labels = self.labels_before_removal(node).cloned().unwrap_or_default();
             // A volume or a project that has gone elsewhere meanwhile has only an old copy here.
-            let has_one_home = |key: &str| labelled_volume(key).is_some() || key.starts_with(PROJECT_ON_NODE);
-            labels.retain(|key, _| !has_one_home(key) || !self.is_taken(key));
+            labels.retain(|key, _| !self.has_gone_elsewhere(key));
             // Any other record with its name may be that of the machine which it replaces.
             let (own, others): (Vec<_>, Vec<_>) = ghosts.into_iter().partition(|ghost| ghost.id == *node_id);
             labels.extend(for_new_machine(self.view, inherited(self.view, node, &others)));

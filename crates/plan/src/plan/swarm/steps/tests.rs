@@ -482,6 +482,17 @@ fn labels_that_differ_are_set_and_others_stay() {
 }
 
 #[test]
+fn a_node_that_has_left_gets_no_label_of_a_project_that_has_gone_elsewhere() {
+    let world = three().swarm("c1", Some("home"), &THREE[..3]).options(|cluster| {
+        let kept = r#"{"skep.project.moved": "db", "skep.project.stayed": "db"}"#;
+        cluster.labels.insert("skep.left.n4".to_owned(), kept.to_owned());
+        cluster.nodes.as_mut().unwrap()[0].labels.insert("skep.project.moved".to_owned(), "db".to_owned());
+    });
+    let labels = short(&plan(&world).labels).join("\n");
+    assert!(labels.contains("skep.project.stayed") && !labels.contains("skep.project.moved"), "{labels}");
+}
+
+#[test]
 fn the_swarms_options() {
     let mut world = three().swarm("c1", Some("home"), THREE);
     world.inventory.swarm.task_history = Some(2);
