@@ -18,7 +18,7 @@ impl Restic<'_> {
         (target, format!("{}/{}", self.folder, credentials_file(number)))
     }
 
-    fn is_on_nodes(&self, repository: &str) -> bool {
+    pub(super) fn is_on_nodes(&self, repository: &str) -> bool {
         self.settings
             .targets()
             .get(repository_parts(repository).1)

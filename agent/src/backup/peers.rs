@@ -104,6 +104,12 @@ impl Peer {
 }
 
 impl Holding {
+    /// None if its folder cannot be listed, as on a failing disk.
+    pub(crate) fn listed(host: &Host) -> Option<Self> {
+        host.names(&folder(host)).is_ok().then(|| Self::read(host))
+    }
+
+    /// What can be reached now.
     pub(crate) fn read(host: &Host) -> Self {
         let folder = folder(host);
         let mut holding = Self { login: text(host, SSHD_FILE) + &text(host, KEYS_FILE), ..Self::default() };
@@ -174,5 +180,19 @@ impl Restic<'_> {
         self.host.write_private(file.as_ref(), &serde_json::to_vec(&note).unwrap_or_default())?;
         let commands = format!("put -f {file} {NOTE}.new\nrename {NOTE}.new {NOTE}");
         self.ask_server(&self.address(&own), &commands)?.expect_success(&state.repository).map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::host::tests::host;
+
+    #[test]
+    fn a_folder_that_cannot_be_listed_is_not_taken_for_an_empty_one() {
+        let (_root, host) = host(&[("var/backups/skep/other", "")]);
+        assert_eq!(Holding::listed(&host), Some(Holding::default()));
+        std::os::unix::fs::symlink(NODES, host.path(folder(&host))).expect("a link to itself");
+        assert_eq!(Holding::listed(&host), None);
     }
 }

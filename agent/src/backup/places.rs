@@ -37,6 +37,8 @@ pub const SWARM_FILE: &str = "swarm.age";
 
 /// The tag of the snapshots with the state.
 pub const STATE_TAG: &str = "state";
+/// The tag that these get on a stand-in when another holder has a newer state.
+pub(super) const OLD_STATE_TAG: &str = "old-state";
 /// The tag of the snapshots with a backup of the swarm.
 pub const SWARM_TAG: &str = "swarm";
 /// The tag of the snapshots from before an update. `keep` does not apply to them.

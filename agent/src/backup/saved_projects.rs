@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::owner::Tagged;
-use super::places::{MACHINE_TAG, SETTINGS, STATE_FILE, STATE_TAG};
+use super::places::{MACHINE_TAG, OLD_STATE_TAG, SETTINGS, STATE_FILE, STATE_TAG};
 use super::restic::Restic;
 use super::{State, now};
 use crate::host::{Fault, Host};
@@ -51,27 +51,32 @@ pub(super) fn print(host: &Host) -> Result<(), Fault> {
 
 fn newest(restic: &Restic<'_>) -> Answer {
     let at_holder = in_repository(restic);
-    let known = at_holder.as_ref().map_or(0, |saved| saved.time);
+    let known = at_holder.iter().flatten().map(|saved| saved.time).next();
     let at_stand_ins =
-        restic.stand_ins_that_are_on().into_iter().filter_map(|other| in_repository(&other).ok());
-    at_stand_ins.filter(|saved| saved.time > known).max_by_key(|saved| saved.time).map_or(at_holder, Ok)
+        restic.stand_ins_that_are_on().into_iter().filter_map(|other| in_repository(&other).ok()?);
+    match at_stand_ins.filter(|saved| Some(saved.time) > known).max_by_key(|saved| saved.time) {
+        Some(later) => Ok(later),
+        None => at_holder.map(Option::unwrap_or_default),
+    }
 }
 
-fn in_repository(restic: &Restic<'_>) -> Answer {
+/// None if it has no state.
+fn in_repository(restic: &Restic<'_>) -> Result<Option<SavedProjects>, Fault> {
     let snapshots = restic.glance(&restic.own())?.unwrap_or_default();
-    for state in last_states(&snapshots) {
+    let states = last_states(&snapshots);
+    for state in &states {
         let text = restic.read(&restic.own(), &["dump", &state.id, STATE_FILE])?;
         let saved = serde_json::from_slice(text.as_bytes()).ok().map(|stored: Stored| stored.projects);
         if let Some(saved) = saved.filter(SavedProjects::is_known) {
-            return Ok(saved);
+            return Ok(Some(saved));
         }
     }
-    Ok(SavedProjects::default())
+    Ok((!states.is_empty()).then(SavedProjects::default))
 }
 
 /// The newest state, and the newest one of another machine. A new machine stores its state before it gets the projects.
 fn last_states(snapshots: &[Tagged]) -> Vec<&Tagged> {
-    let mut states = snapshots.iter().rev().filter(|one| one.has(STATE_TAG));
+    let mut states = snapshots.iter().rev().filter(|one| one.has(STATE_TAG) || one.has(OLD_STATE_TAG));
     let Some(newest) = states.next() else { return Vec::new() };
     let earlier = states.find(|one| one.value(MACHINE_TAG) != newest.value(MACHINE_TAG));
     [newest].into_iter().chain(earlier).collect()

@@ -1,7 +1,7 @@
 //! While the holder of a node is off or takes no files, another holder stands in.
 //!
-//! It gets a second repository of that node, such as `n2+n3` on n3. The state lists it like one of an earlier name. It has a
-//! stored state only while it is in use, and is removed a week after its last backup.
+//! It gets a second repository of that node, such as `n2+n3` on n3. The state lists it like one of an earlier name. It is
+//! removed a week after its last backup. While it is not in use, its stored state counts only if the holder's repository is lost.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -11,7 +11,7 @@ use super::cause::holder_fault;
 use super::holder::old_holder::OldHolder;
 use super::job::{self, Worker};
 use super::peers::{NODES, Peer};
-use super::places::{JOBS, STATE_TAG, repository_parts};
+use super::places::{JOBS, OLD_STATE_TAG, STATE_FILE, STATE_TAG, repository_parts};
 use super::restic::Restic;
 use super::{Job, State, now};
 use crate::host::{Fault, Host, http, text};
@@ -59,28 +59,27 @@ fn progress(state: &State) -> Option<u64> {
 impl Restic<'_> {
     /// The same for each node that could stand in. The present one comes first. Empty unless the target is `nodes`.
     pub(super) fn stand_ins(&self) -> Vec<Self> {
-        let node = &self.settings.node;
         let Some(holder) = self.holder(&self.own()) else { return Vec::new() };
-        let mut others = Vec::from_iter(
-            self.settings
-                .peers
-                .iter()
-                .filter(|peer| peer.takes_backups() && *peer != holder && peer.name != *node),
-        );
+        self.at_stand_ins(|peer| peer != holder)
+    }
+
+    /// The same for each node that may have stood in, and takes a connection. The holder of that time may be lost.
+    pub(super) fn stand_ins_that_are_on(&self) -> Vec<Self> {
+        self.at_stand_ins(|peer| {
+            self.is_on_nodes(&self.own()) && (peer.name == self.this_node || is_on(peer))
+        })
+    }
+
+    fn at_stand_ins(&self, is_wanted: impl Fn(&Peer) -> bool) -> Vec<Self> {
+        let node = &self.settings.node;
+        let others = self.settings.peers.iter().filter(|peer| peer.takes_backups() && peer.name != *node);
+        let mut others = Vec::from_iter(others.filter(|peer| is_wanted(peer)));
         let current = current(self.host);
         others.sort_by_key(|peer| Some(&peer.name) != current.as_ref());
         others
             .iter()
             .map(|peer| Self { stand_in: Some(format!("{node}+{}", peer.name)), ..self.clone() })
             .collect()
-    }
-
-    /// Those of the [`Self::stand_ins`] that take a connection.
-    pub(super) fn stand_ins_that_are_on(&self) -> Vec<Self> {
-        let answers = |peer: &Peer| peer.name == self.this_node || is_on(peer);
-        let mut all = self.stand_ins();
-        all.retain(|other| other.holder(&other.own()).is_some_and(answers));
-        all
     }
 
     /// Fails if the node with the repository is off, or takes no files. restic would try a read-only disk for a quarter of an hour.
@@ -123,6 +122,17 @@ impl Restic<'_> {
         if later.is_some() { Ok(later) } else { read }
     }
 
+    /// The newest state of a node on the stand-ins that it no longer uses.
+    pub(super) fn at_earlier_stand_in(&self, repository: &str) -> Option<State> {
+        let state_at = |other: &Self| {
+            let snapshots = other.glance(&other.own()).ok()??;
+            let last = snapshots.iter().rfind(|one| one.has(OLD_STATE_TAG))?;
+            State::parse(other.read(&other.own(), &["dump", &last.id, STATE_FILE]).ok()?.as_bytes()).ok()
+        };
+        let stand_ins = self.as_node(repository_parts(repository).0).stand_ins_that_are_on();
+        stand_ins.iter().filter_map(state_at).max_by_key(progress)
+    }
+
     /// Call this after a state was stored. The state on an earlier stand-in must not pass for the newest.
     pub(super) fn note_holder(&self) -> Result<(), Fault> {
         let last = text(self.host, &self.host.note(CURRENT));
@@ -131,14 +141,11 @@ impl Restic<'_> {
             return Ok(());
         }
         let earlier = Self { stand_in: Some(last.clone()), ..self.clone() };
-        if !last.is_empty()
-            && earlier.try_holder().is_ok()
-            && let Ok(all) = earlier.snapshots(&earlier.own())
-        {
+        if !last.is_empty() && earlier.try_holder().is_ok() {
             // If this fails, a restore still names the age of its copy.
             let _ = earlier.leave_note(&State::default());
-            let _ = earlier
-                .forget(&Vec::from_iter(all.into_iter().filter(|one| one.has(STATE_TAG)).map(|one| one.id)));
+            let _ = earlier.unlock();
+            let _ = earlier.run(&["tag", "--tag", STATE_TAG, "--remove", STATE_TAG, "--add", OLD_STATE_TAG]);
         }
         self.host.write_note(CURRENT, present.as_bytes())
     }

@@ -22,6 +22,9 @@ pub struct Question {
     pub named: BTreeSet<String>,
     /// All other nodes, except for these. None for no others.
     pub all_but: Option<BTreeSet<String>>,
+    /// The nodes that are given up, with the repositories that they hold.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub given_up: BTreeSet<String>,
 }
 
 /// What the target has.
@@ -41,7 +44,7 @@ pub(super) fn print(host: &Host) -> Result<(), Fault> {
     Ok(())
 }
 
-fn answer(restic: &Restic<'_>, Question { target, mut named, all_but }: Question) -> Answer {
+fn answer(restic: &Restic<'_>, Question { target, mut named, all_but, given_up }: Question) -> Answer {
     let (restic, mut answer) = (&restic.at(target), Answer::default());
     match all_but.map(|known| Ok(&BTreeSet::from_iter(restic.folders()?) - &known)) {
         Some(Err(fault)) => answer.fault = Some(fault),
@@ -49,7 +52,12 @@ fn answer(restic: &Restic<'_>, Question { target, mut named, all_but }: Question
     }
     let read = |node: &String| {
         let name = &repository_name(node, target);
-        restic.or_at_stand_in(name, restic.state_in(name))
+        let has_lost_its_holder = restic.holder(name).is_some_and(|holder| given_up.contains(&holder.name));
+        match restic.or_at_stand_in(name, restic.state_in(name)) {
+            Ok(None) => Ok(restic.at_earlier_stand_in(name)),
+            Err(fault) if has_lost_its_holder => restic.at_earlier_stand_in(name).map(Some).ok_or(fault),
+            read => read,
+        }
     };
     for nodes in Vec::from_iter(named).chunks(AT_ONCE) {
         for (node, state) in nodes.iter().zip(at_once(nodes, read)) {

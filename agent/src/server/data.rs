@@ -61,8 +61,8 @@ pub struct Answer {
     pub projects: Result<Projects, Fault>,
     /// Its backups. None if they are not set up.
     pub backups: Option<Installed>,
-    /// The repositories that it holds.
-    pub holding: Holding,
+    /// The repositories that it holds. None if they are unknown.
+    pub holding: Option<Holding>,
 }
 
 /// What a volume or a path has.
@@ -110,7 +110,7 @@ fn answer(host: &Host, question: &Question) -> io::Result<Answer> {
         },
         projects: answers.and_then(|()| projects(host)),
         backups: Installed::read(host),
-        holding: Holding::read(host),
+        holding: Holding::listed(host),
         volumes,
         measured,
     })

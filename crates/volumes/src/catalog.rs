@@ -79,6 +79,16 @@ pub struct Catalog {
     pub holder_of: BTreeMap<NodeName, NodeName>,
     /// The holders that have no repository, and only stand in.
     pub spare_holders: BTreeSet<NodeName>,
+    /// The newest backups that the states no longer have, because their stand-ins have lost them.
+    pub on_lost_stand_ins: Vec<LostBackup>,
+}
+
+/// A backup that a stand-in has lost.
+#[derive(Debug, Clone)]
+pub struct LostBackup {
+    pub(super) volume: String,
+    pub(super) holder: NodeName,
+    pub(super) backup: Snapshot,
 }
 
 /// How much of the target was read.

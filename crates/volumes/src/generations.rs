@@ -13,6 +13,7 @@ use skep_plan::cluster::{Finding, Severity};
 use skep_plan::plan::Step;
 use skep_plan::plan::backup::BackupAction;
 
+use super::catalog::LostBackup;
 use super::copies::is_unique;
 use super::{Catalog, step};
 
@@ -139,6 +140,17 @@ impl Catalog {
             format!("the target {target} has a newer backup of {volume}: it is {}, not {}", ages[0], ages[1]);
         let help = format!("`--target {target}` restores that one, and `--target 1` the older one");
         Some((target, Finding::rated(severity, message).remedy(help)))
+    }
+
+    /// The warning if a volume had a newer backup than its newest one.
+    pub fn newer_on_lost_stand_in(&self, volume: &str) -> Option<Finding> {
+        let order = |backup: &Snapshot| (backup.generation, backup.time);
+        let all = self.on_lost_stand_ins.iter().filter(|lost| lost.volume == volume);
+        let LostBackup { holder, backup, .. } = all.max_by_key(|lost| order(&lost.backup))?;
+        let age = age(backup, self.now);
+        let message = format!("the newest backup of {volume} is {age}, but is out of reach on {holder}");
+        let help = format!("if you need that one, stop here and bring {holder} or its disk back");
+        (order(backup) > order(self.newest_backup(volume)?.1)).then(|| Finding::warning(message).remedy(help))
     }
 
     /// The nodes that have backups of a volume from its time before or beside this node.

@@ -135,9 +135,13 @@ async fn ask_repositories(connections: Connections<'_>, sources: &mut Sources<'_
     // These nodes cannot read their own states.
     states.retain(|_, state| !(state.is_lost && state.volumes.is_empty()));
     let known = BTreeSet::from_iter(states.into_keys().map(|node| node.0));
-    let named = &BTreeSet::from_iter(inventory.nodes.iter().map(|node| node.name.0.clone())) - &known;
+    // If a node was lost together with its holder, only a stand-in has its name.
+    let stood_in = sources.answers.values().flat_map(|answer| &answer.holding).flat_map(|it| &it.standing_in);
+    let names = inventory.nodes.iter().map(|node| &node.name.0).chain(stood_in.map(|note| &note.repository));
+    let named = &BTreeSet::from_iter(names.cloned()) - &known;
     let ask = async |target| {
-        let question = Question { target, named: named.clone(), all_but: Some(known.clone()) };
+        let given_up = connections.run.policy.given_up.iter().map(ToString::to_string).collect();
+        let question = Question { target, named: named.clone(), all_but: Some(known.clone()), given_up };
         let read = async |session: &HostSession| Ok(stored_states(session, &question).await);
         let (_, answer) =
             connections.on_nodes(|node| *node == reader && connections.has_login(node), read).await.pop()?;

@@ -17,7 +17,7 @@ pub(crate) struct Selection {
     pub(crate) path: Option<String>,
 }
 
-/// The backup for each route, and the warnings about newer ones at other targets.
+/// The backup for each route, and the warnings about newer ones that it does not take.
 pub(in crate::run) async fn choose(
     backups: &mut Backups<'_>,
     catalog: &Catalog,
@@ -50,6 +50,9 @@ pub(in crate::run) async fn choose(
             Some((_, newer)) if newer.severity == Severity::Error => Err(newer),
             newer => route.inspect(|_| warnings.extend(newer.map(|(_, newer)| newer))),
         };
+        warnings.extend(
+            route.iter().filter(|_| is_plain).flat_map(|it| catalog.newer_on_lost_stand_in(&it.volume)),
+        );
         chosen.push(match route {
             Ok(route) => backups
                 .choose(&route, selection.moment.as_ref(), wanted.of.is_some())

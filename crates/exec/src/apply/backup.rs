@@ -234,7 +234,12 @@ impl Executor<'_> {
         }
         let named =
             self.inventory.nodes.iter().map(|other| other.name.0.clone()).filter(|other| *other != node.0);
-        let question = Question { target: 0, named: named.collect(), all_but: Some([node.0.clone()].into()) };
+        let question = Question {
+            target: 0,
+            named: named.collect(),
+            all_but: Some([node.0.clone()].into()),
+            ..Question::default()
+        };
         let mut stored = stored_states(session, &question).await;
         stored.states.insert(node.0.clone(), own);
         let sources = Sources { stored: [(0, stored)].into(), ..Sources::of_inventory(self.inventory) };

@@ -1,7 +1,7 @@
 //! Judges the copies that nodes keep for each other, and those of volumes with `every`.
 
 use skep_agent::backup::folders::interval_for;
-use skep_agent::backup::peers::{NODES, Peer};
+use skep_agent::backup::peers::{Holding, NODES, Peer};
 use skep_agent::backup::standby::Pace;
 use skep_agent::backup::volume::SHARE;
 use skep_agent::backup::{Entry, Installed, Snapshot, stand_in};
@@ -68,10 +68,22 @@ fn is_on_stand_in(view: &ClusterView<'_>, entry: &Entry) -> bool {
 }
 
 /// The name under which a stand-in has a backup, and that stand-in. None for a backup on the usual holder.
-pub fn stand_in_of(backup: &Snapshot) -> Option<(&str, NodeName)> {
+fn stand_in_of(backup: &Snapshot) -> Option<(&str, NodeName)> {
     let repository = backup.node.as_deref()?;
     let holder = stand_in::of_repository(repository)?;
     Some((repository.strip_suffix(holder)?.strip_suffix('+')?, holder.into()))
+}
+
+/// The stand-in that has taken a backup with it: it has left, or no longer has the repository, as with a new machine.
+/// `holding` gives None for a node whose repositories are unknown.
+pub fn lost_stand_in<'a>(
+    backup: &Snapshot,
+    has_left: impl Fn(&NodeName) -> bool,
+    holding: impl Fn(&NodeName) -> Option<&'a Holding>,
+) -> Option<NodeName> {
+    let (of, holder) = stand_in_of(backup)?;
+    let lacks_it = |holding: &Holding| holding.standing_in.iter().all(|state| state.repository != of);
+    (has_left(&holder) || holding(&holder).is_some_and(lacks_it)).then_some(holder)
 }
 
 /// Reports the copies that are late. `now` is in seconds since 1970.

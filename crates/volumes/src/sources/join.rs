@@ -3,14 +3,15 @@
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::peers::{Holding, NODES, Peer};
 use skep_agent::backup::volume::{Volume, VolumeKind};
-use skep_agent::backup::{Installed, Snapshot, State};
+use skep_agent::backup::{Installed, State};
 use skep_agent::facts::Facts;
 use skep_agent::facts::hardware::DiskState;
 use skep_agent::server::data::{Answer, Measured};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::frequent_copies::stand_in_of;
+use skep_plan::cluster::frequent_copies::lost_stand_in;
 
 use super::{Asked, Sources, measure};
+use crate::catalog::LostBackup;
 use crate::{Catalog, MissingDisk, Repositories};
 
 impl Catalog {
@@ -77,7 +78,7 @@ impl Catalog {
 
     fn add_answer(&mut self, node: &NodeName, answer: &Answer, target: usize) {
         if let Some(has) = &answer.backups {
-            self.add_backups(node, has, &answer.holding, target);
+            self.add_backups(node, has, answer.holding.as_ref().unwrap_or(&Holding::default()), target);
         }
         if let (Ok(volumes), Ok(projects)) = (&answer.volumes, &answer.projects) {
             self.volumes.insert(node.clone(), volumes.clone());
@@ -158,17 +159,19 @@ impl Catalog {
     /// A state still lists the backups on a stand-in that has left the inventory, or has got a new machine.
     fn forget_lost_stand_ins(&mut self, sources: &Sources<'_>) {
         let has_left = |holder: &NodeName| sources.inventory.is_some_and(|all| all.node(holder).is_none());
-        let lacks = |holder: &NodeName, of: &str| {
-            sources.answers.get(holder).is_some_and(|answer| {
-                answer.backups.is_some() && answer.holding.standing_in.iter().all(|own| own.repository != of)
-            })
+        let holding = |holder: &NodeName| {
+            sources.answers.get(holder).filter(|answer| answer.backups.is_some())?.holding.as_ref()
         };
-        let is_lost = |backup: &Snapshot| {
-            stand_in_of(backup).is_some_and(|(of, holder)| has_left(&holder) || lacks(&holder, of))
-        };
-        for entry in self.states.values_mut().flat_map(|state| state.volumes.values_mut()) {
-            entry.history.retain(|backup| !is_lost(backup));
-            if entry.backup.as_ref().is_some_and(is_lost) {
+        for (volume, entry) in self.states.values_mut().flat_map(|state| &mut state.volumes) {
+            entry.history.retain(|backup| lost_stand_in(backup, has_left, holding).is_none());
+            if let Some(newest) = &entry.backup
+                && let Some(holder) = lost_stand_in(newest, has_left, holding)
+            {
+                self.on_lost_stand_ins.push(LostBackup {
+                    volume: volume.clone(),
+                    holder,
+                    backup: newest.clone(),
+                });
                 entry.backup = entry.history.last().cloned();
             }
         }
@@ -211,24 +214,50 @@ impl Catalog {
 
 #[cfg(test)]
 mod tests {
-    use skep_agent::backup::stored;
+    use skep_agent::backup::{Snapshot, stored};
     use skep_world::World;
 
     use super::*;
 
-    #[test]
-    fn an_older_backup_counts_if_the_stand_in_of_the_newest_has_left() {
-        let newest = |stand_in: &str| {
-            let mut state = State::default();
-            for (id, node) in [("older", None), ("newer", Some(format!("n2+{stand_in}")))] {
-                state.add_backup("db", Snapshot { id: id.to_owned(), node, ..Snapshot::default() }, None);
-            }
-            let world = World::new("home").manager("n1").worker("n3");
-            let mut sources = Sources::of_inventory(&world.inventory);
-            let states = [("n2".to_owned(), state)].into();
-            sources.stored.insert(0, stored::Answer { states, ..Default::default() });
-            Catalog::new(&sources).newest_backup("db").unwrap().1.id.clone()
+    /// The backup of n2 that a restore takes, and its warning. The newer one was on `stand_in`, and n3 has this holding.
+    fn newest(stand_in: &str, holding: Option<Holding>) -> (String, Option<String>) {
+        let mut state = State::default();
+        for (id, time, node) in [("older", 0, None), ("newer", 7200, Some(format!("n2+{stand_in}")))] {
+            state.add_backup("db", Snapshot { id: id.to_owned(), time, node, ..Snapshot::default() }, None);
+        }
+        let world = World::new("home").manager("n1").worker("n3");
+        let mut sources = Sources { now: 18_000, ..Sources::of_inventory(&world.inventory) };
+        let states = [("n2".to_owned(), state)].into();
+        sources.stored.insert(0, stored::Answer { states, ..Default::default() });
+        let answer = Answer {
+            volumes: Ok(Vec::new()),
+            sizes: Ok(Default::default()),
+            measured: Default::default(),
+            projects: Ok(Default::default()),
+            backups: Some(Installed::default()),
+            holding,
         };
-        assert_eq!([newest("n3"), newest("n4")], ["newer", "older"]);
+        sources.answers.insert("n3".into(), answer);
+        let catalog = Catalog::new(&sources);
+        let warning = catalog.newer_on_lost_stand_in("db").map(|finding| finding.message);
+        (catalog.newest_backup("db").unwrap().1.id.clone(), warning)
+    }
+
+    #[test]
+    fn an_older_backup_counts_if_the_stand_in_of_the_newest_has_lost_it() {
+        let standing_in = vec![State { repository: "n2".to_owned(), ..State::default() }];
+        assert_eq!(
+            newest("n3", Some(Holding { standing_in, ..Holding::default() })),
+            ("newer".to_owned(), None)
+        );
+        for holder in ["n3", "n4"] {
+            let warning = format!("the newest backup of db is 3 h old, but is out of reach on {holder}");
+            assert_eq!(newest(holder, Some(Holding::default())), ("older".to_owned(), Some(warning)));
+        }
+    }
+
+    #[test]
+    fn a_stand_in_whose_folder_was_not_listed_has_lost_nothing() {
+        assert_eq!(newest("n3", None), ("newer".to_owned(), None));
     }
 }

@@ -21,7 +21,8 @@ use crate::fleet::{HostSession, Status};
 pub async fn stored_state(reader: &HostSession, of: &NodeName) -> Result<State, Fault> {
     let (node, target) = repository_parts(&of.0);
     let Answer { mut states, fault } =
-        stored_states(reader, &Question { target, named: [node.to_owned()].into(), all_but: None }).await;
+        stored_states(reader, &Question { target, named: [node.to_owned()].into(), ..Question::default() })
+            .await;
     states
         .remove(node)
         .ok_or_else(|| fault.unwrap_or_else(|| Fault::new(format!("the backups of {of}"), "there are none")))

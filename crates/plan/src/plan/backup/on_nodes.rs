@@ -6,7 +6,7 @@ use skep_inventory::model::NodeName;
 
 use super::holders::{Assignment, gets_settings};
 use super::{BackupAction, is_newcomer, is_state_of, step};
-use crate::cluster::frequent_copies::stand_in_of;
+use crate::cluster::frequent_copies::lost_stand_in;
 use crate::cluster::{ClusterView, DataRisk, Finding, Severity};
 use crate::plan::Step;
 
@@ -98,16 +98,13 @@ impl Assignment {
 
     /// Whether a stand-in has taken a newest backup of a node with it, and the usual holder can take a new one.
     fn has_lost_stand_in(&self, view: &ClusterView<'_>, node: &NodeName) -> bool {
-        let is_lost = |(of, holder): (&str, NodeName)| {
-            let held = view.hosts.get(&holder).map(|host| &host.facts.surroundings.holding.standing_in);
-            self.peers.iter().all(|peer| peer.name != holder.0)
-                || held.is_some_and(|all| all.iter().all(|state| state.repository != of))
-        };
+        let has_left = |holder: &NodeName| self.peers.iter().all(|peer| peer.name != holder.0);
+        let holding = |holder: &NodeName| Some(&view.hosts.get(holder)?.facts.surroundings.holding);
         let entries = view.hosts[node].facts.backup.iter().flat_map(|has| has.state.volumes.values());
-        let newest = entries.filter(|entry| entry.presence.is_copied()).flat_map(|entry| &entry.backup);
+        let mut newest = entries.filter(|entry| entry.presence.is_copied()).flat_map(|entry| &entry.backup);
         let holder = Peer::holder_of(&self.peers, &node.0);
         holder.is_some_and(|holder| view.hosts.contains_key(&holder.name.as_str().into()))
-            && newest.filter_map(stand_in_of).any(is_lost)
+            && newest.any(|backup| lost_stand_in(backup, has_left, holding).is_some())
     }
 
     fn takes_backups(&self, node: &NodeName) -> bool {
