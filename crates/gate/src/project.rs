@@ -15,7 +15,7 @@ use std::path::Path;
 
 use skep_agent::backup::folders::is_folder;
 use skep_agent::facts::hardware::Hardware;
-use skep_docker::{Container, SwarmSnapshot};
+use skep_docker::{Container, ContainerState, SwarmSnapshot};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::plan::layout::Layout;
 use skep_stack::compose::{Document, ProjectService};
@@ -180,10 +180,14 @@ impl ProjectChange {
 
     /// The volumes and folders of starting services whose real data may be somewhere else.
     pub fn unsure_data(&self, on_node: &OnNode, layout: &Layout) -> Vec<String> {
-        let is_new = on_node.of_project(&self.shown.stack).is_empty();
+        let first_starts = self.first_starts(on_node);
+        let is_new = on_node.of_project(&self.shown.stack).is_empty() || !first_starts.is_empty();
         let starting = self.starting().into_iter().filter(|service| on_node.replaced_by(*service).is_none());
-        let data =
-            starting.flat_map(ProjectService::storage).filter(|one| one.is_writable).map(|one| one.name);
+        let data = starting
+            .chain(first_starts)
+            .flat_map(ProjectService::storage)
+            .filter(|one| one.is_writable)
+            .map(|one| one.name);
         let unsure =
             data.filter(|name| layout.stays_behind(name) && (is_new || !on_node.storage.contains(name)));
         let moves = |name: &String| self.rollout().is_some_and(|rollout| rollout.moves(name));
@@ -216,6 +220,14 @@ impl ProjectChange {
     pub(crate) fn starting(&self) -> Vec<ProjectService<'_>> {
         let Some(rollout) = self.rollout() else { return Vec::new() };
         rollout.started.iter().filter_map(|key| rollout.wanted.service(key)).collect()
+    }
+
+    /// The services that `skep stack start` starts, and whose containers have never run, as after a rescue without their data.
+    pub(crate) fn first_starts(&self, on_node: &OnNode) -> Vec<ProjectService<'_>> {
+        let Work::Start(version, keys) = &self.work else { return Vec::new() };
+        let is_unused = |container: &&Container| container.state() == ContainerState::Created;
+        let services = keys.iter().filter_map(|key| version.service(key));
+        services.filter(|service| on_node.of_service(*service).iter().all(is_unused)).collect()
     }
 
     /// Whether the plan stops a container.

@@ -92,24 +92,26 @@ impl Catalog {
             return None;
         }
         let word = typed_word(volume);
-        let refusal = |place: String, way: String| {
+        let refusal = |place: String, help: String| {
             let message =
                 format!("{project} would start on {node} without the data of {volume}, which {place}");
-            Finding::of(node, message, format!("{way}; then run `skep up`")).risking(DataRisk::StayBehind)
+            Finding::of(node, message, help).risking(DataRisk::StayBehind)
         };
         let mut others = self
             .nodes_with(volume)
             .into_iter()
             .filter(|other| *other != node && self.has_files(other, volume));
         if let Some(other) = others.find(|other| real.as_ref().is_none_or(|real| real == *other)) {
-            return Some(refusal(format!("are on {other}"), self.way_to_move(project, node, volume)));
+            let help = format!("{}; then run `skep up`", self.way_to_move(project, node, volume));
+            return Some(refusal(format!("are on {other}"), help));
         }
         if let Some((of, _)) = self.newest_backup(volume)
             && (of != node || !exists || is_awaited)
         {
+            // A rescue shows this too, and there `skep up` would deploy the user's edits.
             let missed = refusal(
                 format!("are in the backups of {of}"),
-                format!("run `skep volume restore {word} --on {node}`"),
+                format!("first run `skep volume restore {word} --on {node}`"),
             );
             // A plan that sets up the backups of a new machine restores them too.
             return Some(if self.ready.contains(node) {
@@ -121,7 +123,9 @@ impl Catalog {
         let former =
             compose::members(project, &self.swarm).into_iter().map(|member| NodeName::from(member.name()));
         let silent = former.chain(real).find(|other| !self.volumes.contains_key(other))?;
-        let way = format!("switch {silent} on; if its data are lost for good, run `skep node rm {silent}`");
+        let way = format!(
+            "switch {silent} on; if its data are lost for good, run `skep node rm {silent}`; then run `skep up`"
+        );
         Some(refusal(format!("may be on {silent}"), way))
     }
 

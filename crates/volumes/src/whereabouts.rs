@@ -97,7 +97,7 @@ impl Catalog {
     }
 
     /// Whether a node has looked into its copy, and has found no file.
-    pub(super) fn is_empty(&self, node: &NodeName, volume: &str) -> bool {
+    pub fn is_empty(&self, node: &NodeName, volume: &str) -> bool {
         self.measures.get(&(node.clone(), volume.to_owned())).is_some_and(|measure| measure.files == 0)
     }
 

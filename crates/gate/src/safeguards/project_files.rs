@@ -86,7 +86,13 @@ fn has_its_data(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut 
     for name in
         change.unsure_data(input.on_node, &input.layout).into_iter().filter(|name| !shared.contains(name))
     {
-        verdict.refusals.extend(input.catalog.missed_by_project(&change.shown.stack, &change.node, &name));
+        let (stack, node) = (&change.shown.stack, &change.node);
+        if let Some(refusal) = input.catalog.missed_by_project(stack, node, &name) {
+            verdict.refusals.push(refusal);
+        } else if matches!(change.work, Work::Start(..)) && input.catalog.is_empty(node, &name) {
+            let message = format!("{stack} starts with nothing in {name}");
+            verdict.warnings.push(advice(message, "`skep volume ls` shows copies and backups"));
+        }
     }
 }
 

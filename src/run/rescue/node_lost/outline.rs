@@ -251,7 +251,11 @@ impl Outline<'_> {
                 );
             }
             if lost_data.stays_stopped(project) {
-                lines.add("projects", &project.node, format!("get {name}, and leave it stopped"));
+                lines.add(
+                    "projects",
+                    &project.node,
+                    format!("get {name} {}, and leave it stopped", self.version(name)),
+                );
                 why_stopped(lost_data, project, lines);
             } else {
                 let is_stopped =
@@ -272,7 +276,7 @@ impl Outline<'_> {
             return if saves_now {
                 "as it ran"
             } else {
-                "from your files, because no backup says how it ran"
+                "from your files, with all your edits, because no backup says how it ran"
             }
             .to_owned();
         };

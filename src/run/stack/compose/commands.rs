@@ -14,6 +14,7 @@ use skep_stack::compose::{self, Note, ProjectHealth};
 use skep_stack::project::Remembers;
 
 use super::select::{Selected, Selection};
+use super::target::Target;
 use super::{executor, on_node};
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
@@ -58,7 +59,11 @@ pub(crate) async fn switch(
     let connections = flow.connections();
     let Selected { on_node, deployed, keys } = selection.read(connections).await?;
     let change = ProjectChange::switch(selection.node, &on_node, &deployed, keys, wish);
-    let decision = decide(connections, &change, &on_node, swarm);
+    let mut input = ProjectInput::new(&on_node, swarm, connections.run.inventory);
+    let target =
+        Target { connections, manager: Some(manager), swarm, name: selection.name, node: selection.node };
+    input.catalog = target.catalog(&change.unsure_data(&on_node, &input.layout)).await;
+    let decision = change.decide(&input);
     flow.run.show_stack(&decision.plan().shown);
     if change.shown.is_empty() {
         return Ok(true);

@@ -302,7 +302,7 @@ impl Target<'_> {
             .collect()
     }
 
-    async fn catalog(&self, names: &[String]) -> Catalog {
+    pub(super) async fn catalog(&self, names: &[String]) -> Catalog {
         if names.is_empty() {
             return Catalog::default();
         }

@@ -250,6 +250,9 @@ impl BackupAction {
             }
             Self::Fetch { volume, of, .. } => format!("fetch {volume} from that backup of {of}"),
             Self::StopProject { project } => format!("stop the project {project}"),
+            Self::StartProject { project, services } if services.is_empty() => {
+                format!("leave the project {project} stopped")
+            }
             Self::StartProject { project, .. } => {
                 format!("start the project {project}, and wait until it runs")
             }
