@@ -106,8 +106,7 @@ impl Run<'_> {
     fn again(&self) -> Command {
         match &self.command {
             Command::UndoPlan => Command::Undo,
-            command if self.policy.gives_nodes_up() => command.clone(),
-            command if self.policy.has_new_machine && !self.words.is_empty() => command.clone(),
+            command if self.policy.holds_up_others() => command.clone(),
             // The change is in the inventory by now.
             command if command.follows_inventory() && !command.only_plans() => Command::Up,
             command => command.clone(),

@@ -83,6 +83,11 @@ impl Policy {
     pub(crate) fn gives_nodes_up(&self) -> bool {
         !self.given_up.is_empty()
     }
+
+    /// Whether `skep up` waits until this run is finished.
+    pub(crate) fn holds_up_others(&self) -> bool {
+        self.gives_nodes_up() || (self.has_new_machine && !self.restored_projects.is_empty())
+    }
 }
 
 impl Deploys {

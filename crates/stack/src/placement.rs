@@ -78,6 +78,13 @@ pub fn why_none(spec: &Spec, nodes: &[Member]) -> Option<(String, String)> {
     Some((message, format!("the nodes are {}; compare with `docker manifest inspect`", has.join(" and "))))
 }
 
+/// The host name that a service asks for, if no node has it.
+pub fn missing_host_name(spec: &Spec, nodes: &[Member]) -> Option<String> {
+    let Unfit::Constraint(text) = unfit(spec, nodes)? else { return None };
+    let Constraint { attribute, equal, value } = Constraint::read(&text)?;
+    (attribute == "node.hostname" && equal).then_some(value)
+}
+
 fn help(constraint: &Constraint, nodes: &[Member]) -> String {
     let Constraint { attribute, value, .. } = constraint;
     if let Some(help) =

@@ -5,14 +5,22 @@ use skep_plan::away;
 use skep_plan::cluster::membership::NodeStanding;
 
 use super::{Agenda, Outcome, what_ran};
-use crate::run::execute;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::{absent, old_machines};
 use crate::run::workflow::Workflow;
+use crate::run::{execute, inventory_change};
+
+/// Writes the run's change of the inventory, if it has one. Returns whether the run continues.
+pub(super) async fn write_edit(flow: &mut Workflow<'_>, agenda: &Agenda) -> bool {
+    if flow.run.file.edit.is_some() {
+        note_replacement(flow.connections(), &agenda.loss).await;
+    }
+    inventory_change::write_edit(&mut flow.run)
+}
 
 /// Notes the old machine of a node, and that its new one lacks its projects. After a kill, the inventory no longer has the old one,
 /// and `skep up` would deploy the user's edits.
-pub(super) async fn note_replacement(connections: Connections<'_>, loss: &Loss) {
+async fn note_replacement(connections: Connections<'_>, loss: &Loss) {
     old_machines::remember_replaced(connections).await;
     let view = &connections.view();
     let lacks_a_project = loss.projects.iter().any(|name| what_ran::is_arriving(connections, loss, name));

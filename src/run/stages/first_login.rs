@@ -14,7 +14,7 @@ use skep_view::report::Cue;
 use super::{Agenda, Outcome, absences};
 use crate::run::exit::Halt;
 use crate::run::workflow::Workflow;
-use crate::run::{Fleet, Run, gate, inventory_change};
+use crate::run::{Fleet, Run, gate};
 
 /// Shows which hosts need a first login, asks for confirmation, and does the first logins. If one fails, skep reports
 /// the host and leaves it out of the rest of the run.
@@ -30,8 +30,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     if flow.run.stop.is_asked() || !(is_agreed || flow.ask("Do the first logins?")) {
         return Outcome::Halted(Halt::Declined);
     }
-    absences::note_replacement(flow.connections(), &agenda.loss).await;
-    if !inventory_change::write_edit(&mut flow.run) {
+    if !absences::write_edit(flow, agenda).await {
         return Outcome::FAILED;
     }
     match carry_out(&flow.run, &plan, &mut flow.fleet).await {

@@ -19,7 +19,7 @@ use crate::run::nodes::taken_out;
 use crate::run::planned::Planned;
 use crate::run::sync::restarts;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{gate, inventory_change, settle, swarm_lock};
+use crate::run::{gate, settle, swarm_lock};
 
 pub(super) async fn plan(connections: Connections<'_>, agenda: &Agenda) -> Vec<Planned> {
     let mut plan = plan::make(&connections.view());
@@ -108,8 +108,7 @@ async fn carry_out(
     if keeps_inventory(flow.connections(), &plan) {
         return Err(Outcome::Open);
     }
-    absences::note_replacement(flow.connections(), &agenda.loss).await;
-    if !inventory_change::write_edit(&mut flow.run) {
+    if !absences::write_edit(flow, agenda).await {
         return Err(Outcome::FAILED);
     }
     if arrivals.are_due() {

@@ -31,6 +31,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outco
     let is_whole = settle::verify(flow, |flow| differences(flow, &of_shares)).await;
     agenda.exclude_followers(&mut flow.run.choices);
     flow.run.remember(&flow.fleet, flow.run.inventory, flow.run.file.state.as_ref()).await;
+    // The swarm may have had no leader when the inventory was written.
     old_machines::remember_replaced(flow.connections()).await;
     if !flow.is_well() {
         // A failed step of one node must not keep the work of a lost one down.

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use skep_base::words::rough_time;
-use skep_docker::{Service, Spec};
+use skep_base::words::{rough_time, typed_word};
+use skep_docker::{Member, Service, Spec};
 use skep_event::part::{Intention, Part};
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_exec::apply::stack::{Manager, Waiting};
@@ -19,7 +19,7 @@ use skep_stack::moved_shares::MovedShares;
 use skep_stack::project::{Remembers, earlier, share_volumes};
 use skep_stack::recovery::starting_on;
 use skep_stack::sync::local::LocalFiles;
-use skep_stack::{trial, volumes};
+use skep_stack::{placement, trial, volumes};
 
 use super::{Agenda, Outcome, old_work};
 use crate::run::failure::Failure;
@@ -112,6 +112,9 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outco
     if flow.run.policy.deploys == Deploys::NoEdit {
         results.push(Box::pin(await_services(flow.connections(), &manager, &agenda.loss)).await);
     }
+    if flow.run.policy.has_new_machine {
+        results.push(Box::pin(check_host_name(flow.connections(), &manager, &agenda.loss)).await);
+    }
     results
         .iter()
         .filter_map(|result| result.as_ref().err())
@@ -172,6 +175,32 @@ async fn await_services(
     starting.retain(|service| is_concerned(service, loss, moved_shares(connections, loss)));
     let waiting = Waiting { limit: START_LIMIT, sink: &run.sink, stop: &run.stop };
     Ok(manager.await_start(&starting, &Logins::of_environment(), waiting).await)
+}
+
+/// Fails if services wait for the host name of a replaced machine. Only a first login sets that.
+async fn check_host_name(
+    connections: Connections<'_>,
+    manager: &Manager,
+    loss: &Loss,
+) -> Result<bool, Failure> {
+    let swarm = manager.snapshot().await?;
+    let is_new = |member: &&Member| connections.run.choices.includes(&member.name().into());
+    let Some(new) = swarm.members.iter().find(is_new) else { return Ok(true) };
+    let waits = |service: &Service| {
+        let wanted = placement::missing_host_name(service.spec(), &swarm.members)?;
+        (wanted == new.name() || loss.services.contains(service.name()))
+            .then(|| (service.name().to_owned(), wanted))
+    };
+    let Some((service, wanted)) = swarm.services.iter().find_map(waits) else { return Ok(true) };
+    let (node, own) = (new.name(), new.hostname());
+    let message = format!(
+        "{service} runs only on the host name {wanted}, but the new machine of {node} is called {own}"
+    );
+    let help = format!(
+        "as root on {node}, run `hostnamectl set-hostname {}; systemctl restart docker`, which restarts its containers",
+        typed_word(&wanted)
+    );
+    Err(Failure::failed(message).help(help))
 }
 
 /// Deploys the version that a project had, if the loss has stopped it. Returns whether it runs.
