@@ -55,9 +55,11 @@ impl<'c> Hold<'c> {
             .into_iter()
             .filter(|one| !self.volumes.contains(one) && pins::place(target, one) != Some(Place::Here))
         {
-            if let Some(node) =
-                catalog.valid_on(&volume).iter().find(|node| catalog.volume(node, &volume).is_some())
-            {
+            // The user has yet to decide about the files that a new machine has brought along.
+            let is_undecided =
+                |node: &NodeName| node == self.target && pins::place(target, &volume) == Some(Place::Lost);
+            let has_it = |node: &&NodeName| catalog.volume(node, &volume).is_some() && !is_undecided(node);
+            if let Some(node) = catalog.valid_on(&volume).iter().find(has_it) {
                 let message = format!("{} belongs with {volume}, which is on {node}", self.volumes[0]);
                 let help = format!(
                     "`skep volume move {} {}` takes all volumes of a service along",

@@ -31,8 +31,9 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
     let entries = || backups.clone().flat_map(|(_, has)| has.state.volumes.values());
     let is_open = entries().any(|it| it.presence == Presence::Restored)
         || all_places(&flow.view()).any(|(.., place)| place == Place::Lost);
-    // A restore in this run has done what it could. What it has left makes the run fail.
-    if flow.run.policy.follows_inventory && !flow.accounts.is_empty() && !flow.run.choices.no_restore {
+    // A restore has done what it could. What it has left makes the run fail, and each repetition of a replacement.
+    let has_restored = !flow.accounts.is_empty() || flow.run.policy.has_new_machine;
+    if flow.run.policy.follows_inventory && has_restored && !flow.run.choices.no_restore {
         let left: Vec<_> =
             backups.clone().flat_map(|(node, has)| after_restore(node, has, |_| true)).collect();
         left.into_iter().for_each(|finding| finding.merge_into(&mut flow.findings));
@@ -132,10 +133,10 @@ async fn pins_of(connections: Connections<'_>, swarm: &SwarmSnapshot, others: &[
     Some(new_pins::of_running(&volumes, &catalog, &via)).filter(|plan| *plan != Plan::default())
 }
 
-/// A node that has joined may lack the data that its services need.
+/// A node that has joined may lack the data that its services need, and a lost one may have taken them along.
 pub(in crate::run) async fn name_waiting(connections: Connections<'_>) {
     let is_followed = |service: &Service| !pins::of(service.spec()).is_empty();
-    if !connections.fleet.joined.is_empty()
+    if (!connections.fleet.joined.is_empty() || connections.run.policy.gives_nodes_up())
         && let Some(manager) = manager::of(connections.run, connections.fleet)
         && let Some(swarm) =
             connections.run.unread.note("whether services wait for data", manager.task_snapshot().await)
