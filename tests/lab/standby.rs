@@ -1,5 +1,6 @@
 //! The target `nodes` and the rule `every`, from the first copy to the loss of a node.
 
+mod dead_nodes;
 mod holders;
 mod node_commands;
 
@@ -25,9 +26,21 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_node_is_added_and_a_holder_replaced_by_their_commands", holders::new_machines),
         ("a_second_node_takes_over_the_backups_of_the_first", holders::second_machine),
         ("a_node_command_leaves_nothing_for_the_next_plan", node_commands::leave_nothing),
-        ("a_new_machine_starts_no_project_without_its_data", node_commands::replace_without_data),
-        ("only_the_same_command_finishes_a_killed_replacement", node_commands::killed_replace),
-        ("a_replaced_node_gets_its_service_and_project_though_a_backup_fails", node_commands::replace),
+        ("a_new_machine_starts_no_project_without_its_data", dead_nodes::replace_without_data),
+        ("only_the_same_command_finishes_a_killed_replacement", dead_nodes::killed_replace),
+        (
+            "a_killed_replacement_ends_though_the_new_machine_has_other_files",
+            dead_nodes::killed_replace_with_other_files,
+        ),
+        ("a_replacement_fails_while_a_service_waits_for_the_old_host_name", dead_nodes::replace_host_name),
+        ("a_node_that_is_lost_with_its_holder_comes_back_from_an_earlier_stand_in", || {
+            dead_nodes::lost_with_holder(true)
+        }),
+        ("a_node_that_is_lost_with_its_holder_comes_back_from_its_stand_in", || {
+            dead_nodes::lost_with_holder(false)
+        }),
+        ("a_replacement_is_unfinished_until_each_volume_is_restored", dead_nodes::replace_two_volumes),
+        ("a_replaced_node_gets_its_service_and_project_though_a_backup_fails", dead_nodes::replace),
     ]
 }
 

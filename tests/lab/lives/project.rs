@@ -1,5 +1,7 @@
 //! A Compose project beside the swarm, with a service of a random shape that writes rows.
 
+use std::fs;
+
 use serde_json::{Value, json};
 
 use super::commands::run;
@@ -13,6 +15,13 @@ use crate::common::random::Random;
 pub(super) const NAME: &str = "yard";
 pub(super) const VOLUME: &str = "yard_rows";
 pub(super) const FILE: &str = "yard.yml";
+
+/// The label that the user adds to the file, and does not deploy.
+const EDIT: &str = "edited";
+
+pub(super) fn has_edit(view: &View) -> bool {
+    view.containers().any(|(_, container)| is_its(container) && container.labels[EDIT].is_string())
+}
 
 pub(super) fn is_its(container: &Container) -> bool {
     container.labels["com.docker.compose.project"] == NAME
@@ -33,6 +42,16 @@ impl Home<'_> {
         shapes::vary_container(&mut service, random);
         let file = json!({"services": {"shed": service}, "volumes": {"rows": {}}, "secrets": {"word": {"file": "word"}}});
         self.write(FILE, &format!("{file:#}\n"));
+    }
+
+    /// Returns the text before the edit. None if the home has no project.
+    pub(super) fn edit_project(&self) -> Option<String> {
+        self.node_of_project()?;
+        let before = fs::read_to_string(self.machines.bench.file(FILE)).expect("the project has its file");
+        let mut file: Value = serde_json::from_str(&before).expect("the file is JSON");
+        file["services"]["shed"]["labels"][EDIT] = "today".into();
+        self.write(FILE, &format!("{file:#}\n"));
+        Some(before)
     }
 
     fn node_of_project(&self) -> Option<Node> {

@@ -1,5 +1,5 @@
-//! The unfinished day before each loss: a rollback that is not reverted, a failing stack, a node that is away, and an edit that
-//! is not deployed. The rescue must cope with them, and leave them as they are.
+//! The unfinished day before each loss: a rollback that is not reverted, a failing stack, a node that is away, and edits of the
+//! stack and the project that are not deployed. The rescue must cope with them, and leave them as they are.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +11,7 @@ use super::faults::{announce, cause};
 use super::files::{Compose, Node};
 use super::home::Home;
 use super::machines::{Fault, SERVER, TAGS};
+use super::project;
 use crate::common::checker::view::{Member, Service};
 use crate::common::checker::{Broken, Rule};
 use crate::support::Run;
@@ -21,10 +22,14 @@ const FAILING: &str = "zebra";
 const TAKEN_BACK: u64 = 4_711_113;
 /// With one of these, a plan says that it deploys the user's files.
 const FROM_FILES: [&str; 2] = ["from your files, with all your edits", "from your files, and remove"];
+/// With one of these, the status says that a rescue is not finished.
+const OPEN: [&str; 2] = ["has not yet gone to the other nodes", "has not yet got"];
 
 pub(super) struct Day {
     /// The compose file before the day.
     compose: Compose,
+    /// The file of the project before the day. None if the home has no project.
+    project: Option<String>,
     has_failing_stack: bool,
     away: Option<Node>,
     /// The image and the variables of each service at the end of the day.
@@ -44,7 +49,7 @@ fn is_away(member: &Member) -> bool {
 }
 
 impl Day {
-    /// Call this before these boards are lost. If an earlier fault has cost the leader, the day has only the edit.
+    /// Call this before these boards are lost. If an earlier fault has cost the leader, the day has only the edits.
     pub(super) fn begin(home: &mut Home, lost: &[&str]) -> Self {
         let compose = home.compose.clone();
         let has_leader = home.calm().swarm.is_some();
@@ -57,8 +62,9 @@ impl Day {
         let db_tag = if compose.db_tag == TAGS[0] { TAGS[1] } else { TAGS[0] };
         home.write_compose(Compose { db_tag, ..home.compose.clone() });
         home.note(&format!("db:{db_tag}, not deployed"));
+        let project = home.edit_project();
         home.calm();
-        Self { compose, has_failing_stack: has_leader, away, ran: versions(&home.last_services) }
+        Self { compose, project, has_failing_stack: has_leader, away, ran: versions(&home.last_services) }
     }
 
     /// Runs the rescue, judges it, and ends the day. If the rescue asks for the node that is away, the user fetches it.
@@ -84,12 +90,16 @@ impl Day {
     }
 
     fn deployed_edit(&self, home: &mut Home, run: &Run) -> Option<Broken> {
-        let is_announced =
-            |line: &str| FROM_FILES.iter().any(|words| line.contains(words)) && line.contains(&home.stack());
-        if run.stdout.lines().any(is_announced) {
-            return None;
+        let is_announced = |stack: &str| {
+            run.stdout
+                .lines()
+                .any(|line| line.contains(stack) && FROM_FILES.iter().any(|words| line.contains(words)))
+        };
+        let mut edited = if is_announced(&home.stack()) { Vec::new() } else { self.changed(home) };
+        if project::has_edit(&home.calm()) && !is_announced(project::NAME) {
+            edited.push(project::NAME.to_owned());
         }
-        Some(Rule::Truth.broken(format!("has deployed an edit of {}", self.changed(home).first()?)))
+        Some(Rule::Truth.broken(format!("has deployed an edit of {}", edited.first()?)))
     }
 
     fn forgotten_absence(&self, home: &mut Home) -> Option<Broken> {
@@ -103,6 +113,12 @@ impl Day {
     pub(super) fn end(self, home: &mut Home) {
         let has_edits = !self.changed(home).is_empty();
         home.write_compose(self.compose);
+        if let Some(text) = self.project {
+            home.write(project::FILE, &text);
+            if project::has_edit(&home.calm()) {
+                home.chores.push(format!("stack deploy {}", project::NAME));
+            }
+        }
         if self.has_failing_stack {
             home.edit("take the failing stack out", |all| all["stacks"][FAILING] = Value::Null);
             home.chores.push(format!("stack rm {FAILING}"));
@@ -175,7 +191,8 @@ fn switch_on(home: &mut Home, node: &Node) {
 fn open_loss(home: &mut Home, run: &Run) -> Option<Broken> {
     let errors = errors(run);
     let is_done = run.code == 0 || (!errors.is_empty() && errors.iter().all(|error| error.contains(FAILING)));
-    let is_open = is_done && home.ask("status").stdout.contains("has not yet gone to the other nodes");
+    let status = is_done.then(|| home.ask("status"))?;
+    let is_open = OPEN.iter().any(|words| status.stdout.contains(words));
     is_open.then(|| Rule::Truth.broken("has left the loss open, although only another stack fails"))
 }
 
