@@ -133,6 +133,18 @@ impl<'c> Hold<'c> {
                     "plug its device into {target}, list it under `devices` of {target}, and run `skep up`"
                 )
             }
+            // A deployment would be refused, because the data are missing.
+            Unfit::Constraint(text) if self.catalog.nodes_with(&self.volumes[0]).is_empty() => {
+                let add =
+                    |volume: &String| format!(" --constraint-add {}", typed_word(&pins::constraint(volume)));
+                format!(
+                    "if it can do without that, take it out of your file, and run `docker service update --detach{} \
+                     --constraint-rm {} {}` on a manager",
+                    String::from_iter(self.unpinned(service).iter().map(add)),
+                    typed_word(text),
+                    service.name()
+                )
+            }
             _ => format!(
                 "if a constraint only keeps it with its data, replace it by `{}` and deploy the stack",
                 pins::constraint(&self.volumes[0])

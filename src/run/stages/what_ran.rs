@@ -114,6 +114,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outco
     }
     if flow.run.policy.has_new_machine {
         results.push(Box::pin(check_host_name(flow.connections(), &manager, &agenda.loss)).await);
+        name_stopped_projects(flow.connections(), &agenda.loss);
     }
     results
         .iter()
@@ -175,6 +176,15 @@ async fn await_services(
     starting.retain(|service| is_concerned(service, loss, moved_shares(connections, loss)));
     let waiting = Waiting { limit: START_LIMIT, sink: &run.sink, stop: &run.stop };
     Ok(manager.await_start(&starting, &Logins::of_environment(), waiting).await)
+}
+
+/// An earlier run may have left them stopped, because their data were missing.
+fn name_stopped_projects(connections: Connections<'_>, loss: &Loss) {
+    for name in loss.projects.iter().filter(|name| !is_arriving(connections, loss, name)) {
+        if loss.stopped.get(name).is_some_and(|keys| !keys.is_empty()) {
+            connections.run.note(&format!("{name} is stopped until `skep stack start {name}`"));
+        }
+    }
 }
 
 /// Fails if services wait for the host name of a replaced machine. Only a first login sets that.

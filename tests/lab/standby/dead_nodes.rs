@@ -71,9 +71,10 @@ pub(super) fn killed_replace_with_other_files() {
     skep(bench, replace).exits(1).says("`skep volume restore shop_sales`").says("`skep stack start shop`");
     assert_eq!(bench.on("n4", "docker ps -qf name=-till"), "");
     skep(bench, "volume restore shop_sales").exits(0).prints("leave the project shop stopped");
-    for command in ["stack start shop", replace] {
-        skep(bench, command).exits(0);
-    }
+    let reminder = "shop is stopped until `skep stack start shop`";
+    skep(bench, replace).exits(0).says(reminder);
+    skep(bench, "stack start shop").exits(0);
+    skep(bench, replace).exits(0).never(reminder);
     shows(bench, "n4", "shop-till", "sold");
     assert_ne!(bench.on("n4", "docker inspect -f '{{.Config.Hostname}}' shop-till-1"), "edited\n");
     skep(bench, "up").exits(0);
@@ -160,6 +161,31 @@ pub(super) fn replace_host_name() {
     bench.on("n4", rename);
     shows(bench, "n4", "web_db", "first");
     skep(bench, replace).exits(0);
+}
+
+/// Only the lost node meets the constraint, and no deployment can change that while the data are missing.
+pub(super) fn lost_with_constraint() {
+    let bench = &lab("constraint", None);
+    let write = |constraints: &str| {
+        let deploy = format!("deploy: {{placement: {{constraints: [{constraints}]}}}}");
+        let web =
+            format!("services: {{db: {{<<: *store, {deploy}, volumes: ['db:/data']}}}}\nvolumes: {{db: }}\n");
+        store::write(bench, "web.yml", &web);
+    };
+    write("node.role == worker");
+    bench.inventory(&NODES[..2], &sections(bench, "to: nodes"));
+    skep(bench, "up").exits(0);
+    skep(bench, "volume backup").exits(0);
+    switch_off(bench, "n2");
+    skep(bench, "node lost n2").exits(0).prints("web_db cannot move").says("web_db waits for web_db");
+
+    let update = "docker service update --detach --constraint-rm 'node.role == worker' web_db";
+    skep(bench, "volume restore web_db --on n1").exits(6).prints(update);
+    write("");
+    bench.on("n1", update);
+    skep(bench, "volume restore web_db --on n1").exits(0);
+    shows(bench, "n1", "web_db", "first");
+    skep(bench, "up").exits(0);
 }
 
 /// n4 holds the backups of n2. n1 has stood in for it, and has the only copy after both are lost.
