@@ -128,7 +128,7 @@ async fn ask_nodes(
 /// Reads all repositories of the target, whatever the inventory names. Other targets may be slow, and are read only for a volume that a node may have lost.
 async fn ask_repositories(connections: Connections<'_>, sources: &mut Sources<'_>) {
     let inventory = connections.run.inventory;
-    let Catalog { mut states, .. } = Catalog::new(sources);
+    let Catalog { mut states, holder_of, .. } = Catalog::new(sources);
     let Some(reader) = states.keys().min_by_key(|node| states[node].failure.is_some()).cloned() else {
         return;
     };
@@ -140,7 +140,9 @@ async fn ask_repositories(connections: Connections<'_>, sources: &mut Sources<'_
     let names = inventory.nodes.iter().map(|node| &node.name.0).chain(stood_in.map(|note| &note.repository));
     let named = &BTreeSet::from_iter(names.cloned()) - &known;
     let ask = async |target| {
-        let given_up = connections.run.policy.given_up.iter().map(ToString::to_string).collect();
+        let holders = holder_of.iter().filter(|(of, _)| !known.contains(&of.0)).map(|(_, holder)| holder);
+        let lost = holders.filter(|holder| connections.run.policy.given_up.contains(holder));
+        let given_up = lost.map(ToString::to_string).collect();
         let question = Question { target, named: named.clone(), all_but: Some(known.clone()), given_up };
         let read = async |session: &HostSession| Ok(stored_states(session, &question).await);
         let (_, answer) =
