@@ -50,6 +50,9 @@ fn short(steps: &[Step]) -> Vec<String> {
             let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
             format!("label {} {}", node_id.as_deref().unwrap_or("?"), labels.join(" "))
         }
+        Action::Swarm(SwarmAction::KeepLabels { labels, .. }) if labels.is_empty() => {
+            "forget labels".to_owned()
+        }
         Action::Swarm(other) => panic!("{other:?}, which only other commands do"),
         Action::Change(_)
         | Action::Volumes(_)
