@@ -106,14 +106,18 @@ impl Peer {
 impl Holding {
     /// None if its folder cannot be listed, as on a failing disk.
     pub(crate) fn listed(host: &Host) -> Option<Self> {
-        host.names(&folder(host)).is_ok().then(|| Self::read(host))
+        Some(Self::with_entries(host, host.names(&folder(host)).ok()?))
     }
 
     /// What can be reached now.
     pub(crate) fn read(host: &Host) -> Self {
+        Self::with_entries(host, host.names(&folder(host)).unwrap_or_default())
+    }
+
+    fn with_entries(host: &Host, names: Vec<String>) -> Self {
         let folder = folder(host);
         let mut holding = Self { login: text(host, SSHD_FILE) + &text(host, KEYS_FILE), ..Self::default() };
-        for name in host.names(&folder).unwrap_or_default() {
+        for name in names {
             let has = |file: &str| host.path(format!("{folder}/{name}/{file}")).is_file();
             let note = |node: &str| {
                 let note = State::parse(text(host, &format!("{folder}/{name}/{NOTE}")).as_bytes());

@@ -56,6 +56,11 @@ fn progress(state: &State) -> Option<u64> {
         .max()
 }
 
+/// A fault counts only if no state was read.
+fn newest(states: impl Iterator<Item = Result<State, Fault>>) -> Result<Option<State>, Fault> {
+    states.max_by_key(|read| read.as_ref().ok().map(progress)).transpose()
+}
+
 impl Restic<'_> {
     /// The same for each node that could stand in. The present one comes first. Empty unless the target is `nodes`.
     pub(super) fn stand_ins(&self) -> Vec<Self> {
@@ -122,15 +127,17 @@ impl Restic<'_> {
         if later.is_some() { Ok(later) } else { read }
     }
 
-    /// The newest state of a node on the stand-ins that it no longer uses.
-    pub(super) fn at_earlier_stand_in(&self, repository: &str) -> Option<State> {
+    /// The newest state of a node on the stand-ins that it no longer uses. Fails if all that they list are unreadable.
+    pub(super) fn at_earlier_stand_in(&self, repository: &str) -> Result<Option<State>, Fault> {
         let state_at = |other: &Self| {
+            // Most of these nodes have never stood in, and a new one takes no logins yet.
             let snapshots = other.glance(&other.own()).ok()??;
             let last = snapshots.iter().rfind(|one| one.has(OLD_STATE_TAG))?;
-            State::parse(other.read(&other.own(), &["dump", &last.id, STATE_FILE]).ok()?.as_bytes()).ok()
+            let text = other.read(&other.own(), &["dump", &last.id, STATE_FILE]);
+            Some(text.and_then(|text| State::parse(text.as_bytes())))
         };
         let stand_ins = self.as_node(repository_parts(repository).0).stand_ins_that_are_on();
-        stand_ins.iter().filter_map(state_at).max_by_key(progress)
+        newest(stand_ins.iter().filter_map(state_at))
     }
 
     /// Call this after a state was stored. The state on an earlier stand-in must not pass for the newest.
@@ -225,6 +232,14 @@ fn is_needed(state: &State, repository: &str, now: u64) -> bool {
 mod tests {
     use super::*;
     use crate::backup::Snapshot;
+
+    #[test]
+    fn a_state_that_cannot_be_read_does_not_pass_for_no_backup() {
+        let fault = Fault::new("restic", "ciphertext verification failed");
+        assert_eq!(newest([].into_iter()), Ok(None));
+        assert_eq!(newest([Err(fault.clone())].into_iter()), Err(fault.clone()));
+        assert_eq!(newest([Ok(State::default()), Err(fault)].into_iter()), Ok(Some(State::default())));
+    }
 
     #[test]
     fn a_stand_in_stays_for_a_week_and_while_it_has_the_newest_backup() {

@@ -54,8 +54,8 @@ fn answer(restic: &Restic<'_>, Question { target, mut named, all_but, given_up }
         let name = &repository_name(node, target);
         let has_lost_its_holder = restic.holder(name).is_some_and(|holder| given_up.contains(&holder.name));
         match restic.or_at_stand_in(name, restic.state_in(name)) {
-            Ok(None) => Ok(restic.at_earlier_stand_in(name)),
-            Err(fault) if has_lost_its_holder => restic.at_earlier_stand_in(name).map(Some).ok_or(fault),
+            Ok(None) => restic.at_earlier_stand_in(name),
+            Err(fault) if has_lost_its_holder => restic.at_earlier_stand_in(name)?.map(Some).ok_or(fault),
             read => read,
         }
     };
