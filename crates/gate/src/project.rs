@@ -223,7 +223,7 @@ impl ProjectChange {
     }
 
     /// The services that `skep stack start` starts, and whose containers have never run, as after a rescue without their data.
-    pub(crate) fn first_starts(&self, on_node: &OnNode) -> Vec<ProjectService<'_>> {
+    fn first_starts(&self, on_node: &OnNode) -> Vec<ProjectService<'_>> {
         let Work::Start(version, keys) = &self.work else { return Vec::new() };
         let is_unused = |container: &&Container| container.state() == ContainerState::Created;
         let services = keys.iter().filter_map(|key| version.service(key));

@@ -44,15 +44,13 @@ pub(in crate::run) async fn choose(
                 Finding::warning(message).remedy("if you want that one, repeat its `--from` and `--target`"),
             );
         }
-        let newer =
-            route.as_ref().ok().filter(|_| is_plain).and_then(|it| catalog.newer_at_other_target(&it.volume));
-        let route = match newer {
-            Some((_, newer)) if newer.severity == Severity::Error => Err(newer),
-            newer => route.inspect(|_| warnings.extend(newer.map(|(_, newer)| newer))),
+        let route = match route {
+            Ok(route) if is_plain => newer_backups(catalog, &route.volume).map(|newer| {
+                warnings.extend(newer);
+                route
+            }),
+            route => route,
         };
-        warnings.extend(
-            route.iter().filter(|_| is_plain).flat_map(|it| catalog.newer_on_lost_stand_in(&it.volume)),
-        );
         chosen.push(match route {
             Ok(route) => backups
                 .choose(&route, selection.moment.as_ref(), wanted.of.is_some())
@@ -63,4 +61,12 @@ pub(in crate::run) async fn choose(
     }
     warnings.extend(chosen.iter().flatten().flat_map(|(route, listed)| backups.flaws(route, listed)));
     (chosen, warnings)
+}
+
+/// The warnings about backups that are newer than the one which a plain restore takes. Fails if the user has to choose.
+fn newer_backups(catalog: &Catalog, volume: &str) -> Result<Vec<Finding>, Finding> {
+    match catalog.newer_at_other_target(volume).map(|(_, newer)| newer) {
+        Some(newer) if newer.severity == Severity::Error => Err(newer),
+        newer => Ok(newer.into_iter().chain(catalog.newer_on_lost_stand_in(volume)).collect()),
+    }
 }
