@@ -19,6 +19,7 @@ pub(crate) mod serve_setup;
 mod services;
 pub(super) mod shares;
 mod swarm;
+mod waiting_services;
 pub(super) mod what_ran;
 
 use futures_util::future::LocalBoxFuture;
@@ -61,6 +62,7 @@ pub(super) const STAGES: &[(Stage, &[Need])] = &[
     (LateImages, &[Done(Hosts)]),
     (PlacedFiles, &[]),
     (LastHooks, &[Done(Hosts)]),
+    (WaitingServices, &[Done(LostData)]),
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,6 +89,7 @@ pub(super) enum Stage {
     LateImages,
     PlacedFiles,
     LastHooks,
+    WaitingServices,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -115,6 +118,8 @@ impl Stage {
             WhatRan => what_ran::plan(connections, agenda),
             // `skep node lost` has named its work.
             LostMembers => Vec::new(),
+            // It changes nothing.
+            WaitingServices => Vec::new(),
         }
     }
 
@@ -164,6 +169,7 @@ impl Stage {
             LateImages => Box::pin(swarm::supply_again(flow, agenda)),
             PlacedFiles => Box::pin(services::restart_stale(flow, agenda)),
             LastHooks => Box::pin(last_hooks::apply(flow, agenda)),
+            WaitingServices => Box::pin(waiting_services::apply(flow, agenda)),
         }
     }
 }

@@ -40,7 +40,12 @@ pub(crate) fn trials() -> Vec<Test> {
             dead_nodes::lost_with_holder(false)
         }),
         ("a_replacement_is_unfinished_until_each_volume_is_restored", dead_nodes::replace_two_volumes),
-        ("the_advice_frees_a_service_that_only_a_lost_node_could_run", dead_nodes::lost_with_constraint),
+        ("the_advice_frees_a_service_that_only_a_lost_node_could_run", || {
+            dead_nodes::lost_with_constraint(true)
+        }),
+        ("the_advice_pins_a_service_that_only_a_lost_node_could_run", || {
+            dead_nodes::lost_with_constraint(false)
+        }),
         ("a_replaced_node_gets_its_service_and_project_though_a_backup_fails", dead_nodes::replace),
     ]
 }

@@ -70,7 +70,6 @@ pub(super) async fn plan_others(connections: Connections<'_>) -> Vec<Planned> {
 }
 
 pub(super) async fn pin_others(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
-    pins::name_waiting(flow.connections()).await;
     let OtherStacks { note, pins } = OtherStacks::read(flow.connections()).await;
     if let Some(note) = note {
         flow.run.note(&note);

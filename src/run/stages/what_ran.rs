@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use skep_base::words::{rough_time, typed_word};
+use skep_base::words::{list, rough_time, typed_word};
 use skep_docker::{Member, Service, Spec};
 use skep_event::part::{Intention, Part};
 use skep_exec::apply::stack::change::StackExecutor;
@@ -201,14 +201,17 @@ async fn check_host_name(
         (wanted == new.name() || loss.services.contains(service.name()))
             .then(|| (service.name().to_owned(), wanted))
     };
-    let Some((service, wanted)) = swarm.services.iter().find_map(waits) else { return Ok(true) };
-    let (node, own) = (new.name(), new.hostname());
+    let waiting = Vec::from_iter(swarm.services.iter().filter_map(waits));
+    let Some((_, wanted)) = waiting.first() else { return Ok(true) };
+    let services =
+        Vec::from_iter(waiting.iter().filter(|(_, name)| name == wanted).map(|(service, _)| service));
+    let (services, node, own) = (list(&services), new.name(), new.hostname());
     let message = format!(
-        "{service} runs only on the host name {wanted}, but the new machine of {node} is called {own}"
+        "{services} can run only on the host name {wanted}, but the new machine of {node} is called {own}"
     );
     let help = format!(
         "as root on {node}, run `hostnamectl set-hostname {}; systemctl restart docker`, which restarts its containers",
-        typed_word(&wanted)
+        typed_word(wanted)
     );
     Err(Failure::failed(message).help(help))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use skep_agent::backup::Presence;
 use skep_base::words::list;
-use skep_docker::{Service, Spec, SwarmSnapshot};
+use skep_docker::{Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Host;
 use skep_plan::cluster::volume_backups::after_restore;
@@ -13,7 +13,7 @@ use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_stack::local_files::uses;
 use skep_stack::pins;
-use skep_volumes::{listing, new_pins, renames, restored};
+use skep_volumes::{new_pins, renames, restored};
 
 use super::catalog::{self, History};
 use crate::run::execute;
@@ -131,19 +131,4 @@ async fn pins_of(connections: Connections<'_>, swarm: &SwarmSnapshot, others: &[
     let via = connections.view().manager()?;
     let catalog = catalog::for_deployment(connections, swarm, &Vec::from_iter(volumes.clone()), &[]).await;
     Some(new_pins::of_running(&volumes, &catalog, &via)).filter(|plan| *plan != Plan::default())
-}
-
-/// A node that has joined may lack the data that its services need, and a lost one may have taken them along.
-pub(in crate::run) async fn name_waiting(connections: Connections<'_>) {
-    let is_followed = |service: &Service| !pins::of(service.spec()).is_empty();
-    if (!connections.fleet.joined.is_empty() || connections.run.policy.gives_nodes_up())
-        && let Some(manager) = manager::of(connections.run, connections.fleet)
-        && let Some(swarm) =
-            connections.run.unread.note("whether services wait for data", manager.task_snapshot().await)
-        && swarm.services.iter().any(is_followed)
-    {
-        for finding in listing::missed(&catalog::read(connections, History::OfNodesThatAnswer).await) {
-            connections.run.note(&format!("{}; {}", finding.message, finding.help()));
-        }
-    }
 }

@@ -35,13 +35,18 @@ fn with_two_projects(bench: &Bench) {
     write("shop", "deploy: {}, hostname: edited");
 }
 
-/// The project `shop` has a backup, but the new machine has files in its volume. The project `late` has none.
-pub(super) fn replace_without_data() {
-    let bench = &lab("no-data", None);
+/// n2 dies with its two projects, and n4 has other files in the volume of `shop`. Returns the command that replaces n2.
+fn with_used_spare(bench: &Bench) -> String {
     with_two_projects(bench);
     bench.on("n4", OTHER_FILES);
     switch_off(bench, "n2");
-    let replace = &format!("node replace n2 root@{}", bench.address("n4"));
+    format!("node replace n2 root@{}", bench.address("n4"))
+}
+
+/// The project `shop` has a backup, but the new machine has files in its volume. The project `late` has none.
+pub(super) fn replace_without_data() {
+    let bench = &lab("no-data", None);
+    let replace = &with_used_spare(bench);
     skep(bench, replace)
         .exits(1)
         .prints("get late from your files")
@@ -63,10 +68,7 @@ pub(super) fn replace_without_data() {
 /// The repeated command cannot know whose files the new machine has in the volume of `shop`. Its advice must end the replacement.
 pub(super) fn killed_replace_with_other_files() {
     let bench = &lab("other-files", None);
-    with_two_projects(bench);
-    bench.on("n4", OTHER_FILES);
-    switch_off(bench, "n2");
-    let replace = &format!("node replace n2 root@{}", bench.address("n4"));
+    let replace = &with_used_spare(bench);
     kill_at(bench, replace, "label skep.node=n2");
     skep(bench, replace).exits(1).says("`skep volume restore shop_sales`").says("`skep stack start shop`");
     assert_eq!(bench.on("n4", "docker ps -qf name=-till"), "");
@@ -164,7 +166,7 @@ pub(super) fn replace_host_name() {
 }
 
 /// Only the lost node meets the constraint, and no deployment can change that while the data are missing.
-pub(super) fn lost_with_constraint() {
+pub(super) fn lost_with_constraint(has_pin: bool) {
     let bench = &lab("constraint", None);
     let write = |constraints: &str| {
         let deploy = format!("deploy: {{placement: {{constraints: [{constraints}]}}}}");
@@ -176,10 +178,23 @@ pub(super) fn lost_with_constraint() {
     bench.inventory(&NODES[..2], &sections(bench, "to: nodes"));
     skep(bench, "up").exits(0);
     skep(bench, "volume backup").exits(0);
+    let pin = "'node.labels.skep.volume.web_db == here'";
+    let (error, add) = if has_pin {
+        ("error: web_db waits for web_db", String::new())
+    } else {
+        bench.on("n1", &format!("docker service update --quiet --constraint-rm {pin} web_db"));
+        ("error: web_db: no node meets the constraint", format!(" --constraint-add {pin}"))
+    };
     switch_off(bench, "n2");
-    skep(bench, "node lost n2").exits(0).prints("web_db cannot move").says("web_db waits for web_db");
+    skep(bench, "node lost n2")
+        .exits(1)
+        .prints("web_db cannot move")
+        .says(error)
+        .never("verified")
+        .never("next:");
+    skep(bench, "status").exits(1).never("has not yet gone to the other nodes");
 
-    let update = "docker service update --detach --constraint-rm 'node.role == worker' web_db";
+    let update = &format!("docker service update --detach{add} --constraint-rm 'node.role == worker' web_db");
     skep(bench, "volume restore web_db --on n1").exits(6).prints(update);
     write("");
     bench.on("n1", update);
