@@ -4,7 +4,8 @@ use std::fs;
 use std::time::Instant;
 
 use super::home::Home;
-use crate::common::checker::view::{Container, View};
+use super::unfinished::FAILING;
+use crate::common::checker::view::{Container, Member, Service, View};
 use crate::common::checker::{Broken, Rule, neighbours};
 use crate::support::lasting;
 
@@ -81,9 +82,22 @@ pub(super) fn untrue_warning(plan: &str, view: &View) -> Option<Broken> {
         };
         let has_a_task = view.containers().any(|(_, it)| it.service == service.name && view.wants(it));
         let stays_down = row.contains("stays down") || row.contains("until `skep");
-        if (stays_down && has_a_task) || (row.contains("moves to") && !has_a_task) {
+        let has_moved = has_a_task || has_failed_on_named_node(service, row, view);
+        if (stays_down && has_a_task) || (row.contains("moves to") && !has_moved) {
             return Some(Rule::Warnings.broken(format!("was wrong about {}: {}", service.name, row.trim())));
         }
     }
     None
+}
+
+/// The containers of the failing stack never start, so only its tasks show where it is.
+fn has_failed_on_named_node(service: &Service, row: &str, view: &View) -> bool {
+    let Some(swarm) = view.swarm.as_ref().filter(|_| service.name.starts_with(FAILING)) else { return false };
+    let is_named = |member: &&Member| {
+        row.contains("another node")
+            || member.spec["Labels"]["skep.node"].as_str().is_some_and(|name| row.contains(name))
+    };
+    let has_task =
+        |member: &Member| swarm.tasks.iter().any(|task| task.service == service.id && task.node == member.id);
+    swarm.members.iter().filter(is_named).any(has_task)
 }

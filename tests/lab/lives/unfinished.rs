@@ -17,7 +17,7 @@ use crate::common::checker::{Broken, Rule};
 use crate::support::Run;
 
 /// The failing stack. It comes after the home's own in the inventory.
-const FAILING: &str = "zebra";
+pub(super) const FAILING: &str = "zebra";
 /// The variable that is deployed and rolled back.
 const TAKEN_BACK: u64 = 4_711_113;
 /// With one of these, a plan says that it deploys the user's files.
