@@ -43,6 +43,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("the_advice_frees_a_service_that_only_a_lost_node_could_run", || {
             dead_nodes::lost_with_constraint(true)
         }),
+        ("a_service_that_has_started_without_the_data_of_a_lost_node_is_named", dead_nodes::lost_without_pin),
         ("the_advice_pins_a_service_that_only_a_lost_node_could_run", || {
             dead_nodes::lost_with_constraint(false)
         }),

@@ -161,7 +161,7 @@ fn help(
         }
         Departure::Shutdown => "`skep volume backup` copies them now".to_owned(),
         Departure::Replacement => {
-            "the new machine gets them from their backups, unless you add `--no-restore`".to_owned()
+            "the new machine gets them from their backups, unless you add `--no-restore`; one with the rule `skip` starts empty".to_owned()
         }
         _ if catalog.volumes.contains_key(node)
             && !catalog.projects_with(node, std::slice::from_ref(volume)).is_empty() =>

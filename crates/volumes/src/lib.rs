@@ -20,6 +20,7 @@ pub mod new_pins;
 mod new_place;
 pub mod old_labels;
 mod out_of_reach;
+pub mod passed_over;
 mod projects;
 pub mod removal;
 pub mod renames;

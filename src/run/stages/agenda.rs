@@ -27,6 +27,8 @@ pub(in crate::run) struct Agenda {
     pub(in crate::run) saved_projects: SavedVersions,
     /// The warnings about the projects of a replaced machine whose data have no copy.
     pub(in crate::run) missed_data: BTreeMap<String, Finding>,
+    /// The errors about services that run without the data of a lost node.
+    pub(in crate::run) passed_over: Vec<Finding>,
     /// The steps that wait for services with restored data. Those may first need the new server of a share.
     pub(in crate::run) awaited_services: Vec<Step>,
     /// The nodes to whose first login the user has agreed already.

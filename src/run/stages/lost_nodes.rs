@@ -12,6 +12,7 @@ use skep_plan::plan::backup::{self, BackupAction};
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_stack::compose::Note;
 use skep_volumes::lost_data::{LostData, Needs};
+use skep_volumes::passed_over;
 use skep_volumes::restore::{self, Restore};
 use skep_wait::Wait;
 
@@ -88,6 +89,7 @@ pub(super) async fn restore_data(flow: &mut Workflow<'_>, agenda: &mut Agenda) -
         lost,
         successors,
     };
+    agenda.passed_over = passed_over::findings(catalog, lost);
     agenda.stacks.stop(&lost_data.held_back());
     flow.run.policy.restored_projects = arriving_projects(flow, &lost_data, &agenda.loss);
     agenda.holds_back = !lost_data.held_back().is_empty()

@@ -1,7 +1,6 @@
 //! The stage that names the services which cannot start. A new node may lack their data, and a lost one may have been their only place.
 
 use skep_docker::{Service, SwarmSnapshot};
-use skep_plan::absent::Loss;
 use skep_plan::cluster::Finding;
 use skep_stack::health::Assessment;
 use skep_stack::{pins, placement};
@@ -12,7 +11,7 @@ use crate::run::nodes::manager;
 use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::Workflow;
 
-/// A rescue fails if a service of a lost node stays down. The loss still ends, because the same command would change nothing.
+/// A rescue fails if a service of a lost node stays down or lacks its data. The loss still ends, because the same command would change nothing.
 pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     let policy = &flow.run.policy;
     let is_due = policy.gives_nodes_up() || !flow.fleet.joined.is_empty();
@@ -21,12 +20,13 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     else {
         return Outcome::Done;
     };
-    let mut findings = Vec::new();
+    let mut findings = agenda.passed_over.clone();
     if swarm.services.iter().any(is_pinned) {
-        findings = listing::missed(&catalog::read(flow.connections(), History::OfNodesThatAnswer).await);
+        findings
+            .extend(listing::missed(&catalog::read(flow.connections(), History::OfNodesThatAnswer).await));
     }
     if policy.gives_nodes_up() {
-        findings.extend(without_node(&swarm, &agenda.loss));
+        findings.extend(without_node(&swarm));
     }
     for finding in findings {
         if policy.gives_nodes_up() && finding.nodes.iter().all(|node| policy.given_up.contains(node)) {
@@ -42,14 +42,19 @@ fn is_pinned(service: &Service) -> bool {
     !pins::of(service.spec()).is_empty()
 }
 
-/// The services whose constraints or image only a lost node has fitted. The catalog explains those with pins.
-fn without_node(swarm: &SwarmSnapshot, loss: &Loss) -> Vec<Finding> {
-    let was_on_lost = |service: &&Service| loss.services.contains(service.name()) && !is_pinned(service);
+/// The services that no member fits. The catalog explains those with pins.
+fn without_node(swarm: &SwarmSnapshot) -> Vec<Finding> {
     let is_wanted = |service: &&Service| Assessment::of(service, swarm).health.wanted > 0;
     let finding = |service: &Service| {
         let (cause, _) = placement::why_none(service.spec(), &swarm.members)?;
-        let help = "add a node like the lost one, or change the service in your file and deploy its stack";
+        let help = "give a node that label or device, or change the constraints of the service";
         Some(Finding::of_service(service.name(), cause, help))
     };
-    swarm.services.iter().filter(was_on_lost).filter(is_wanted).filter_map(finding).collect()
+    swarm
+        .services
+        .iter()
+        .filter(|service| !is_pinned(service))
+        .filter(is_wanted)
+        .filter_map(finding)
+        .collect()
 }

@@ -193,6 +193,7 @@ pub(super) fn lost_with_constraint(has_pin: bool) {
         .never("verified")
         .never("next:");
     skep(bench, "status").exits(1).never("has not yet gone to the other nodes");
+    skep(bench, "node lost n2").exits(1).says(error);
 
     let update = &format!("docker service update --detach{add} --constraint-rm 'node.role == worker' web_db");
     skep(bench, "volume restore web_db --on n1").exits(6).prints(update);
@@ -201,6 +202,32 @@ pub(super) fn lost_with_constraint(has_pin: bool) {
     skep(bench, "volume restore web_db --on n1").exits(0);
     shows(bench, "n1", "web_db", "first");
     skep(bench, "up").exits(0);
+}
+
+/// Without its pin, the swarm starts the service on n1, with an empty volume. Then a backup copies that too.
+pub(super) fn lost_without_pin() {
+    let bench = &lab("no-pin", None);
+    let on_n2 = "deploy: {placement: {constraints: [node.role == worker]}}";
+    let web =
+        format!("services: {{db: {{<<: *store, {on_n2}, volumes: ['db:/data']}}}}\nvolumes: {{db: }}\n");
+    store::write(bench, "web.yml", &web);
+    bench.inventory(&NODES[..2], &sections(bench, "to: nodes"));
+    skep(bench, "up").exits(0);
+    skep(bench, "volume backup").exits(0);
+    switch_off(bench, "n2");
+    let free =
+        "--constraint-rm 'node.role == worker' --constraint-rm 'node.labels.skep.volume.web_db == here'";
+    bench.on("n1", &format!("docker service update --detach {free} web_db"));
+    shows(bench, "n1", "web_db", "fresh");
+
+    let (error, restore) =
+        ("has started web_db on n1, without what n2 had in web_db", "volume restore web_db --of n2 --on n1");
+    skep(bench, "node lost n2").exits(1).prints(error).says(error).says(restore).never("verified");
+    skep(bench, "volume backup").exits(0);
+    skep(bench, "node lost n2").exits(1).says(error);
+    skep(bench, restore).exits(0);
+    shows(bench, "n1", "web_db", "first");
+    skep(bench, "node lost n2").exits(0).never(error);
 }
 
 /// n4 holds the backups of n2. n1 has stood in for it, and has the only copy after both are lost.

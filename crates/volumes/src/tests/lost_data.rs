@@ -70,3 +70,19 @@ fn a_folder_that_another_project_has_under_the_same_path_is_not_restored() {
     catalog.projects.insert("n3".into(), Projects { notes, ..Projects::default() });
     assert_eq!(contested(&catalog), (vec!["yard".to_owned()], 0));
 }
+
+#[test]
+fn a_service_that_has_started_without_the_data_of_a_lost_node_is_named_until_a_copy_is_chosen() {
+    let named = |catalog: Catalog| {
+        let findings = crate::passed_over::findings(&catalog.off("n1"), &["n1".into()]);
+        Vec::from_iter(findings.into_iter().map(|finding| finding.message))
+    };
+    let waiting = || swarm().backup("n1", "data", Presence::Here).service("db", &["data"]);
+    let started = || waiting().has("n2", "data").runs("db", "n2");
+    let message = "the swarm has started db on n2, without what n1 had in data";
+    assert_eq!(named(started()), [message]);
+    assert_eq!(named(started().backup("n2", "data", Presence::Here)), [message]);
+    assert_eq!(named(started().label("n2", "here")), [""; 0]);
+    assert_eq!(named(started().backup("n1", "data", Presence::Gone)), [""; 0]);
+    assert_eq!(named(waiting()), [""; 0]);
+}

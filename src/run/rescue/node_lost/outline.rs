@@ -21,6 +21,7 @@ use skep_stack::sync::some_of;
 use skep_stack::trial;
 use skep_volumes::Catalog;
 use skep_volumes::lost_data::{Contested, Fate, Item, LostData, ProjectNeeds};
+use skep_volumes::passed_over;
 
 use crate::run::inventory_change::InventoryChange;
 use crate::run::nodes::connections::Connections;
@@ -222,6 +223,7 @@ impl Outline<'_> {
                 "`skep volume restore NAME --on NODE` brings one back",
             );
         }
+        lines.warnings.extend(passed_over::findings(self.catalog, lost_data.lost));
         let unplaceable = lost_data.unplaceable();
         if !unplaceable.is_empty() {
             lines.warn(

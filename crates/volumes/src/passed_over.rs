@@ -1,0 +1,48 @@
+//! The data of a lost node whose service has no pin, so that the swarm has started it elsewhere without them.
+
+use skep_agent::backup::Presence;
+use skep_base::words::{list, typed_word};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::volume_backups::age;
+
+use super::Catalog;
+use super::new_place::followers;
+
+/// The service may have written to its new copy since, so only the user can choose between the two.
+pub fn findings(catalog: &Catalog, lost: &[NodeName]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (of, state) in catalog.states.iter().filter(|(node, _)| lost.contains(node)) {
+        for (volume, entry) in state.volumes.iter().filter(|(_, entry)| entry.presence != Presence::Gone) {
+            let Some((backup, on)) = entry.backup.as_ref().zip(undecided_user(catalog, volume, lost)) else {
+                continue;
+            };
+            let specs = Vec::from_iter(catalog.swarm.specs().cloned());
+            let services = Vec::from_iter(followers(volume, &specs).map(|spec| spec.name()));
+            if services.is_empty() {
+                continue;
+            }
+            let (services, word, age) = (list(&services), typed_word(volume), age(backup, catalog.now));
+            let message =
+                format!("the swarm has started {services} on {on}, without what {of} had in {volume}");
+            let help = format!(
+                "`skep volume restore {word} --of {of} --on {on}` goes back to the copy of {of} ({age}); \
+                 `skep volume use {word} {on}` keeps what {on} has"
+            );
+            findings.push(Finding::new(&[], message, help));
+        }
+    }
+    findings
+}
+
+/// The surviving node whose copy is in use, unless a label or a note says that a survivor has the real one.
+fn undecided_user<'c>(catalog: &'c Catalog, volume: &str, lost: &[NodeName]) -> Option<&'c NodeName> {
+    let survives = |node: &NodeName| !lost.contains(node);
+    let is_decided = catalog.valid_on(volume).iter().chain(&catalog.recorded(volume)).any(survives);
+    if is_decided || !catalog.is_single(volume) || !catalog.is_copied(volume) {
+        return None;
+    }
+    let is_in_use =
+        |node: &NodeName| catalog.volume(node, volume).is_some_and(|it| it.alive().next().is_some());
+    catalog.nodes_with(volume).into_iter().find(|node| survives(node) && is_in_use(node))
+}
