@@ -5,6 +5,7 @@ use std::time::Duration;
 use skep_docker::{SwarmSnapshot, Task};
 use skep_inventory::model::NodeName;
 use skep_stack::converge::{ServiceWatcher, State};
+use skep_stack::health::Assessment;
 
 /// How long the swarm may take to make a new task.
 const REACTION: Duration = Duration::from_secs(5);
@@ -16,7 +17,7 @@ pub enum Start {
     Runs,
     /// It does not run yet, for this reason.
     Waits(String),
-    /// Its restart policy keeps the swarm from replacing the task that was stopped.
+    /// Its restart policy keeps the swarm from replacing the task that was stopped, or delays that for long.
     NeedsRestart,
     /// Its tasks keep ending, for this reason.
     Fails(String),
@@ -45,6 +46,11 @@ impl<'a> StartWatch<'a> {
         if !self.was_restarted && tasks.peek().is_none() {
             self.was_restarted = elapsed >= REACTION;
             return if self.was_restarted { Start::NeedsRestart } else { no_task };
+        }
+
+        if !self.was_restarted && Assessment::of(service, swarm).is_abandoned() {
+            self.was_restarted = true;
+            return Start::NeedsRestart;
         }
 
         let spec = service.spec();

@@ -115,6 +115,23 @@ fn a_service_counts_as_back_once_one_task_has_run_for_a_while() {
 }
 
 #[test]
+fn a_service_whose_next_task_waits_for_a_long_delay_is_restarted_once() {
+    let policy = json!({"Delay": 30_000_000_000_u64});
+    let mut swarm = database().change(|spec| spec["TaskTemplate"]["RestartPolicy"] = policy).swarm;
+    let task = |(id, state): (&str, &str)| {
+        let spec = &swarm.services[0].spec().template().0;
+        let status = json!({"State": state, "Timestamp": "1970-01-01T00:00:00Z"});
+        json!({"ID": id, "ServiceID": "db", "NodeID": "n2", "Slot": 1, "Spec": spec, "DesiredState": state, "Status": status})
+    };
+    swarm.tasks = [("a", "shutdown"), ("b", "ready")].map(task).map(Into::into).into();
+    swarm.at = jiff::Timestamp::MAX;
+    let node = "n2".into();
+    let mut watch = StartWatch::new("db", &node);
+    assert_eq!(watch.look(&swarm, Duration::ZERO), Start::NeedsRestart);
+    assert_ne!(watch.look(&swarm, Duration::from_secs(1)), Start::NeedsRestart);
+}
+
+#[test]
 fn a_stopped_update_whose_task_was_rejected_does_not_run() {
     let (node, mut swarm) = ("n2".into(), database().swarm);
     swarm.services[0].edit(|json| json["UpdateStatus"] = json!({"State": "paused"}));
