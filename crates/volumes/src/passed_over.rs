@@ -1,10 +1,13 @@
 //! The data of a lost node whose service has no pin, so that the swarm has started it elsewhere without them.
 
 use skep_agent::backup::Presence;
+use skep_agent::backup::folders::is_folder;
 use skep_base::words::{list, typed_word};
+use skep_docker::{Task, TaskState};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::age;
+use skep_stack::local_files::own_data;
 
 use super::Catalog;
 use super::new_place::followers;
@@ -33,6 +36,38 @@ pub fn findings(catalog: &Catalog, lost: &[NodeName]) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// The warnings about such services whose volumes are newer than the last backup of their node.
+pub fn without_backup(catalog: &Catalog, lost: &[NodeName]) -> Vec<Finding> {
+    let swarm = &catalog.swarm;
+    let mut warnings = Vec::new();
+    // A node that answers makes a last backup, and one without any has a warning of its own.
+    for of in lost.iter().filter(|node| catalog.states.contains_key(node) && !catalog.ready.contains(node)) {
+        let ran_there = |task: &Task| {
+            task.state() == TaskState::Running && swarm.member_of(task).is_some_and(|it| it.name() == of.0)
+        };
+        for service in swarm.services.iter().filter(|service| swarm.tasks_of(service).any(ran_there)) {
+            let is_missed = |volume: &String| {
+                let has_backup = catalog.entry(of, volume).is_some_and(|entry| entry.backup.is_some());
+                let is_guarded = catalog.is_followed(volume) || is_folder(volume) || catalog.is_cache(volume);
+                !has_backup && !is_guarded && catalog.is_single(volume)
+            };
+            let volumes = Vec::from_iter(own_data(service.spec()).filter(is_missed));
+            if !volumes.is_empty() {
+                let message = format!(
+                    "{} starts without what {of} had in {}: no backup has that",
+                    service.name(),
+                    list(&volumes)
+                );
+                let help = format!(
+                    "if you can read the disk of {of}, it has the files below /var/lib/docker/volumes"
+                );
+                warnings.push(Finding::warning(message).remedy(help));
+            }
+        }
+    }
+    warnings
 }
 
 /// The surviving node whose copy is in use, unless a label or a note says that a survivor has the real one.

@@ -204,7 +204,8 @@ pub(super) fn lost_with_constraint(has_pin: bool) {
     skep(bench, "up").exits(0);
 }
 
-/// Without its pin, the swarm starts the service on n1, with an empty volume. Then a backup copies that too.
+/// Without its pin, the swarm starts the service on n1, with an empty volume. Then a backup copies that too. The restore
+/// must not take the delay of its restart for a failure.
 pub(super) fn lost_without_pin() {
     let bench = &lab("no-pin", None);
     let on_n2 = "deploy: {placement: {constraints: [node.role == worker]}}";
@@ -214,15 +215,27 @@ pub(super) fn lost_without_pin() {
     bench.inventory(&NODES[..2], &sections(bench, "to: nodes"));
     skep(bench, "up").exits(0);
     skep(bench, "volume backup").exits(0);
+    let image =
+        bench.on("n1", "docker service inspect -f '{{.Spec.TaskTemplate.ContainerSpec.Image}}' web_db");
+    let options =
+        "--quiet --no-resolve-image --name late --constraint node.role==worker --mount src=late,dst=/data";
+    bench.on("n1", &format!("docker service create {options} --entrypoint sleep {} 9999", image.trim()));
     switch_off(bench, "n2");
+    bench.on("n1", "docker service update --detach --constraint-rm node.role==worker late");
     let free =
         "--constraint-rm 'node.role == worker' --constraint-rm 'node.labels.skep.volume.web_db == here'";
-    bench.on("n1", &format!("docker service update --detach {free} web_db"));
+    bench.on("n1", &format!("docker service update --detach --restart-delay 30s {free} web_db"));
     shows(bench, "n1", "web_db", "fresh");
 
     let (error, restore) =
         ("has started web_db on n1, without what n2 had in web_db", "volume restore web_db --of n2 --on n1");
-    skep(bench, "node lost n2").exits(1).prints(error).says(error).says(restore).never("verified");
+    skep(bench, "node lost n2")
+        .exits(1)
+        .prints("late starts without what n2 had in late")
+        .prints(error)
+        .says(error)
+        .says(restore)
+        .never("verified");
     skep(bench, "volume backup").exits(0);
     skep(bench, "node lost n2").exits(1).says(error);
     skep(bench, restore).exits(0);

@@ -86,3 +86,16 @@ fn a_service_that_has_started_without_the_data_of_a_lost_node_is_named_until_a_c
     assert_eq!(named(started().backup("n1", "data", Presence::Gone)), [""; 0]);
     assert_eq!(named(waiting()), [""; 0]);
 }
+
+#[test]
+fn a_service_without_a_pin_and_without_a_backup_gets_a_warning() {
+    let warned = |catalog: Catalog| {
+        let warnings = crate::passed_over::without_backup(&catalog.off("n1"), &["n1".into()]);
+        Vec::from_iter(warnings.into_iter().map(|warning| warning.message))
+    };
+    let running_on = |node| swarm().has(node, "data").service("db", &["data"]).runs("db", node);
+    assert_eq!(warned(running_on("n1")), ["db starts without what n1 had in data: no backup has that"]);
+    assert_eq!(warned(running_on("n1").backup("n1", "data", Presence::Here)), [""; 0]);
+    assert_eq!(warned(running_on("n1").pinned()), [""; 0]);
+    assert_eq!(warned(running_on("n2")), [""; 0]);
+}

@@ -224,6 +224,7 @@ impl Outline<'_> {
             );
         }
         lines.warnings.extend(passed_over::findings(self.catalog, lost_data.lost));
+        lines.warnings.extend(passed_over::without_backup(self.catalog, lost_data.lost));
         let unplaceable = lost_data.unplaceable();
         if !unplaceable.is_empty() {
             lines.warn(
