@@ -153,12 +153,23 @@ stacks: {{web: {{files: [web.yml]}}, shed: {{files: [shed.yml], compose_on: n2}}
     write("2.0.0");
     assert_eq!(skep(bench, "plan").exits(0).stdout.matches("no backup can take that back").count(), 1);
 
+    let with_rules = |rules: &str| {
+        let backup =
+            format!("backup: {{to: nodes, password: {{file: backup.password}}, volumes: {{{rules}}}}}");
+        bench.inventory(&NODES, &format!("{sections}{backup}\n"));
+    };
     write("1.0.0");
-    bench.inventory(
-        &NODES,
-        &format!("{sections}backup: {{to: nodes, password: {{file: backup.password}}}}\n"),
-    );
+    with_rules("");
     skep(bench, "up").exits(0);
+    write("2.0.0");
+    for (skipped, copied) in [("web", "shed"), ("shed", "web")] {
+        with_rules(&format!("{skipped}_db: skip"));
+        skep(bench, "plan")
+            .exits(0)
+            .prints(&format!("stack rollback {copied} db --data"))
+            .never(&format!("stack rollback {skipped} db --data"));
+    }
+    with_rules("");
     let page = |stack: &str| format!("/var/lib/docker/volumes/{stack}_db/_data/page");
     let pages = || ["web", "shed"].map(|stack| bench.on("n2", &format!("cat {}", page(stack)))).concat();
     let take_back = |printed: &str, word: &str| {

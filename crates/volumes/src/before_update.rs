@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use skep_agent::backup::{Job, Snapshot};
 use skep_base::words::list;
 use skep_docker::{Service, Spec, SwarmSnapshot};
+use skep_inventory::backup::Backup;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::cluster::{DataRisk, Finding};
@@ -19,6 +20,7 @@ use skep_stack::plan::{StackPlan, advice};
 use skep_stack::taken_back::{BACKED_UP, WAY_BACK};
 use skep_stack::{pins, tags};
 
+use super::catalog::is_copied;
 use super::{ADD_BACKUP, Catalog, step};
 
 /// With the value `false`, a service is updated without a backup.
@@ -130,6 +132,17 @@ pub fn skipped_update(service: &str, saved: &Saved<'_>, running: &str, previous:
         Finding::warning(message)
             .remedy(format!("`skep volume ls {}` may list a newer backup", saved.volume)),
     )
+}
+
+/// The precautions without the data that these rules give no backups, so that nothing promises a way back to those.
+pub fn only_copied(mut precautions: Vec<Precaution>, backup: Option<&Backup>) -> Vec<Precaution> {
+    if let Some(backup) = backup {
+        for precaution in &mut precautions {
+            precaution.volumes.retain(|name| is_copied(&backup.volumes, name));
+        }
+        precautions.retain(|precaution| !precaution.volumes.is_empty());
+    }
+    precautions
 }
 
 /// Shows in a plan what is backed up first. Without `backup`, it warns instead, and returns no precautions.
@@ -303,6 +316,29 @@ mod tests {
     fn version(image: &str, volume: &str, target: &str, pin: &str) -> Value {
         let mounts = json!([{"Type": "volume", "Source": volume, "Target": target}]);
         json!({"TaskTemplate": {"ContainerSpec": {"Image": image, "Mounts": mounts}, "Placement": {"Constraints": [pin]}}})
+    }
+
+    #[test]
+    fn no_way_back_is_promised_for_data_without_backups() {
+        let path = std::path::Path::new("cluster.yml");
+        let text = "nodes: {n1: {address: 10.0.0.1, role: manager}, n2: {address: 10.0.0.2, role: worker}}
+backup: {to: nodes, password: {env: WORD}, volumes: {films: skip, thumbs: cache, /srv/app: freeze}}";
+        let inventory =
+            skep_inventory::read(path, text, &skep_inventory::Surroundings::of(path)).unwrap().inventory;
+        let kept = |volumes: &[&str]| {
+            let precaution = Precaution {
+                service: "web_db".to_owned(),
+                stack: "web".to_owned(),
+                image: None,
+                next_image: "db:2".to_owned(),
+                is_retry: false,
+                volumes: volumes.iter().map(ToString::to_string).collect(),
+                nodes: BTreeSet::new(),
+            };
+            only_copied(vec![precaution], inventory.backup.as_ref()).pop().map(|it| it.volumes.join(" "))
+        };
+        assert_eq!(kept(&["rows", "films", "/srv/app/db", "/srv/other"]).unwrap(), "rows /srv/app/db");
+        assert_eq!(kept(&["films", "thumbs", "/srv/other"]), None);
     }
 
     #[test]

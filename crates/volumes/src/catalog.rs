@@ -142,7 +142,7 @@ impl Catalog {
 
     /// Whether a volume gets backups, if the inventory has any. A folder needs a rule for that.
     pub fn is_copied(&self, name: &str) -> bool {
-        rule_for(&self.rules, name).map_or(!is_folder(name), VolumeRule::is_copied)
+        is_copied(&self.rules, name)
     }
 
     /// Whether its services may start without it.
@@ -199,6 +199,13 @@ impl Catalog {
     /// The nodes that answer and have a volume with this name.
     pub(super) fn nodes_with(&self, name: &str) -> Vec<&NodeName> {
         self.volumes.keys().filter(|node| self.volume(node, name).is_some()).collect()
+    }
+
+    /// Those on which a container uses it now.
+    pub(super) fn in_use_on(&self, name: &str) -> Vec<&NodeName> {
+        let is_in_use =
+            |node: &&NodeName| self.volume(node, name).is_some_and(|own| own.alive().next().is_some());
+        self.volumes.keys().filter(is_in_use).collect()
     }
 
     /// The record of a node. A machine that was replaced may have left one with the same name.
@@ -297,6 +304,11 @@ impl Catalog {
         };
         Finding::new(&[], message, help)
     }
+}
+
+/// Whether these rules give a volume or folder backups.
+pub(super) fn is_copied(rules: &BTreeMap<String, VolumeRule>, name: &str) -> bool {
+    rule_for(rules, name).map_or(!is_folder(name), VolumeRule::is_copied)
 }
 
 /// The only node of a list. `option` is how the user names one of several.

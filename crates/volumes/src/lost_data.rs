@@ -341,16 +341,13 @@ impl LostData<'_> {
         if catalog.restoring_on(volume).is_some() {
             return false;
         }
-        let is_in_use =
-            |node: &NodeName| catalog.volume(node, volume).is_some_and(|own| own.alive().next().is_some());
         let mut labelled = catalog.labelled(volume);
         labelled.retain(|(_, place)| *place != Place::Lost);
         let real = labelled.first().map(|(member, _)| member.name().into());
         let real = real
             .or_else(|| catalog.recorded(volume))
             .or_else(|| Some(catalog.newest_backup(volume)?.0.clone()));
-        real.is_some_and(|node| survives(&node))
-            || catalog.nodes_with(volume).into_iter().any(|node| survives(node) && is_in_use(node))
+        real.iter().chain(catalog.in_use_on(volume)).any(survives)
     }
 
     fn fate(&self, volumes: &[&str], users: &[&Spec], of: &NodeName) -> Fate {

@@ -16,7 +16,7 @@ use skep_plan::plan::layout::Layout;
 use skep_stack::convert::{Service, Stack};
 use skep_stack::jobs::cronjob;
 use skep_stack::taken_back::Rejected;
-use skep_volumes::before_update::{Precaution, announce};
+use skep_volumes::before_update::{Precaution, announce, only_copied};
 
 use skep_stack::addresses;
 use skep_stack::load::Project;
@@ -194,9 +194,10 @@ impl<'a> Prepared<'a> {
             shown.warnings.extend(about_names);
         }
         Box::pin(switch::compare(connections, wanted, &decision.plan().switch.containers, &mut shown)).await;
-        let layout = &Layout::of(connections.run.inventory);
-        let precautions =
-            announce(before_update::of_change(decision.plan(), &before, layout), layout, &mut shown);
+        let inventory = connections.run.inventory;
+        let layout = &Layout::of(inventory);
+        let precautions = before_update::of_change(decision.plan(), &before, layout);
+        let precautions = announce(only_copied(precautions, inventory.backup.as_ref()), layout, &mut shown);
         shown.warnings.extend(kept);
         shown.join_findings();
         if !shown.is_empty() {

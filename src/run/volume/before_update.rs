@@ -81,8 +81,8 @@ pub(crate) fn of_undone_rollback(
             format!("this undoes the last rollback: {service} gets {image} again, which may change its data");
         connections.run.warn(&Finding::warning(message).remedy("to go back further, deploy the older file"));
     }
-    precautions.retain(|_| connections.run.inventory.backup.is_some());
-    precautions
+    let backup = connections.run.inventory.backup.as_ref();
+    if backup.is_some() { before_update::only_copied(precautions, backup) } else { Vec::new() }
 }
 
 /// Backs up what a rollback has restored, so that the loss of a node does not bring back what it took away.

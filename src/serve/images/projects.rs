@@ -161,7 +161,8 @@ async fn update(
     let manager = &reconciler.manager;
     let target = Target { connections: flow.connections(), manager: Some(manager), swarm, name, node };
     let (mut shown, mut work) = Box::pin(target.plan_update(version, wanted)).await?;
-    work.iter_mut().for_each(|work| work.add_backups(swarm, &layout(reconciler), &mut shown));
+    // Without a commit, only the nodes know which data get backups.
+    work.iter_mut().for_each(|work| work.add_backups(swarm, &layout(reconciler), None, &mut shown));
     flow.run.show_stack(&shown);
     let refusals =
         || String::from_iter(shown.problems.first().map(|it| format!("{}; {}", it.message, it.help())));

@@ -125,8 +125,10 @@ impl<'a> Planner<'a> {
         let wanted = Wanted { document, local: &local, orphans, newer, answers, logins };
         let (mut shown, work) = Box::pin(self.target.judge(wanted, found)).await?;
         let mut work = work.map(|work| ProjectWork { copies, ..work });
-        work.iter_mut()
-            .for_each(|work| work.add_backups(self.target.swarm, &Layout::of(self.inventory), &mut shown));
+        if let Some(work) = &mut work {
+            let rules = self.inventory.backup.as_ref();
+            work.add_backups(self.target.swarm, &Layout::of(self.inventory), rules, &mut shown);
+        }
         shown.warnings.extend(about_images.into_iter().chain(kept));
         self.add_warnings(&mut shown);
         shown.join_findings();

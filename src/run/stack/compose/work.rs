@@ -8,12 +8,13 @@ use skep_exec::fleet::HostSession;
 use skep_exec::project::{carry, move_labels};
 use skep_gate::Allowed;
 use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE};
+use skep_inventory::backup::Backup;
 use skep_plan::plan::layout::Layout;
 use skep_stack::compose::{self, Note};
 use skep_stack::first_copy::FirstCopy;
 use skep_stack::login::Logins;
 use skep_stack::plan::StackPlan;
-use skep_volumes::before_update::{Precaution, announce};
+use skep_volumes::before_update::{Precaution, announce, only_copied};
 
 use super::{executor, on_node, shares};
 use crate::run::failure::Failure;
@@ -36,8 +37,15 @@ pub(crate) struct ProjectWork {
 
 impl ProjectWork {
     /// Lets it back up the data of the services that get another image, and shows that. A rollback does without.
-    pub(crate) fn add_backups(&mut self, swarm: &SwarmSnapshot, layout: &Layout, shown: &mut StackPlan) {
-        self.precautions = announce(before_update::of_project(&self.change, swarm), layout, shown);
+    pub(crate) fn add_backups(
+        &mut self,
+        swarm: &SwarmSnapshot,
+        layout: &Layout,
+        rules: Option<&Backup>,
+        shown: &mut StackPlan,
+    ) {
+        let precautions = only_copied(before_update::of_project(&self.change, swarm), rules);
+        self.precautions = announce(precautions, layout, shown);
     }
 
     /// Returns whether the project runs.
