@@ -14,13 +14,13 @@ use super::new_place::followers;
 
 /// The service may have written to its new copy since, so only the user can choose between the two.
 pub fn findings(catalog: &Catalog, lost: &[NodeName]) -> Vec<Finding> {
+    let specs = Vec::from_iter(catalog.swarm.specs().cloned());
     let mut findings = Vec::new();
     for (of, state) in catalog.states.iter().filter(|(node, _)| lost.contains(node)) {
         for (volume, entry) in state.volumes.iter().filter(|(_, entry)| entry.presence != Presence::Gone) {
             let Some((backup, on)) = entry.backup.as_ref().zip(undecided_user(catalog, volume, lost)) else {
                 continue;
             };
-            let specs = Vec::from_iter(catalog.swarm.specs().cloned());
             let services = Vec::from_iter(followers(volume, &specs).map(|spec| spec.name()));
             if services.is_empty() {
                 continue;
@@ -60,14 +60,16 @@ pub fn without_backup(catalog: &Catalog, lost: &[NodeName]) -> Vec<Finding> {
                     service.name(),
                     list(&volumes)
                 );
-                let help = format!(
-                    "if you can read the disk of {of}, it has the files below /var/lib/docker/volumes"
-                );
-                warnings.push(Finding::warning(message).remedy(help));
+                warnings.push(Finding::warning(message).remedy(way_to_disk(of)));
             }
         }
     }
     warnings
+}
+
+/// The help for volumes of a lost node that no backup has.
+pub fn way_to_disk(lost: &NodeName) -> String {
+    format!("if you can read the disk of {lost}, it has the files, usually below /var/lib/docker/volumes")
 }
 
 /// The surviving node whose copy is in use, unless a label or a note says that a survivor has the real one.
@@ -77,7 +79,5 @@ fn undecided_user<'c>(catalog: &'c Catalog, volume: &str, lost: &[NodeName]) -> 
     if is_decided || !catalog.is_single(volume) || !catalog.is_copied(volume) {
         return None;
     }
-    let is_in_use =
-        |node: &NodeName| catalog.volume(node, volume).is_some_and(|it| it.alive().next().is_some());
-    catalog.nodes_with(volume).into_iter().find(|node| survives(node) && is_in_use(node))
+    catalog.in_use_on(volume).into_iter().find(|node| survives(node))
 }

@@ -9,7 +9,7 @@ use skep_plan::plan::{PhaseName, Plan};
 use skep_stack::workloads;
 use skep_volumes::restore::{self, Restore, Route};
 use skep_volumes::snapshots::Listed;
-use skep_volumes::{Catalog, take_over};
+use skep_volumes::{Catalog, passed_over, take_over};
 
 use crate::run::Run;
 use crate::run::commands::volume::restore::carry_out;
@@ -72,6 +72,7 @@ pub(crate) async fn run(
     )
     .phases;
     plan.warn(warnings);
+    plan.warn(passed_over::findings(&catalog, std::slice::from_ref(lost)));
     if plan == Plan::default() {
         flow.run.note(&format!("no service of the swarm waits for data of {lost}"));
     }

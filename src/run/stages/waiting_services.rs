@@ -14,20 +14,10 @@ use crate::run::workflow::Workflow;
 /// A rescue fails if a service of a lost node stays down or lacks its data. The loss still ends, because the same command would change nothing.
 pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     let policy = &flow.run.policy;
-    let is_due = policy.gives_nodes_up() || !flow.fleet.joined.is_empty();
-    let Some(manager) = manager::of(&flow.run, &flow.fleet).filter(|_| is_due) else { return Outcome::Done };
-    let Some(swarm) = flow.run.unread.note("whether services wait for data", manager.task_snapshot().await)
-    else {
+    if !policy.gives_nodes_up() && flow.fleet.joined.is_empty() {
         return Outcome::Done;
-    };
-    let mut findings = agenda.passed_over.clone();
-    if swarm.services.iter().any(is_pinned) {
-        findings
-            .extend(listing::missed(&catalog::read(flow.connections(), History::OfNodesThatAnswer).await));
     }
-    if policy.gives_nodes_up() {
-        findings.extend(without_node(&swarm));
-    }
+    let findings = [agenda.passed_over.clone(), read(flow).await].concat();
     for finding in findings {
         if policy.gives_nodes_up() && finding.nodes.iter().all(|node| policy.given_up.contains(node)) {
             flow.differences.push(finding.into());
@@ -36,6 +26,22 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
         }
     }
     Outcome::Done
+}
+
+async fn read(flow: &Workflow<'_>) -> Vec<Finding> {
+    let Some(manager) = manager::of(&flow.run, &flow.fleet) else { return Vec::new() };
+    let Some(swarm) = flow.run.unread.note("whether services wait for data", manager.task_snapshot().await)
+    else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    if swarm.services.iter().any(is_pinned) {
+        findings = listing::missed(&catalog::read(flow.connections(), History::OfNodesThatAnswer).await);
+    }
+    if flow.run.policy.gives_nodes_up() {
+        findings.extend(without_node(&swarm));
+    }
+    findings
 }
 
 fn is_pinned(service: &Service) -> bool {

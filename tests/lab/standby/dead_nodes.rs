@@ -229,6 +229,7 @@ pub(super) fn lost_without_pin() {
 
     let (error, restore) =
         ("has started web_db on n1, without what n2 had in web_db", "volume restore web_db --of n2 --on n1");
+    skep(bench, "volume restore --lost n2").prints(error).never("no service of the swarm");
     skep(bench, "node lost n2")
         .exits(1)
         .prints("late starts without what n2 had in late")

@@ -237,7 +237,7 @@ impl Outline<'_> {
                 format!(
                     "{node} has no backups, so a service that is not pinned to its data may start without them"
                 ),
-                format!("if you can read the disk of {node}, it has them below /var/lib/docker/volumes"),
+                passed_over::way_to_disk(node),
             );
         }
     }
