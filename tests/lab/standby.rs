@@ -44,6 +44,7 @@ pub(crate) fn trials() -> Vec<Test> {
             dead_nodes::lost_with_constraint(true)
         }),
         ("a_service_that_has_started_without_the_data_of_a_lost_node_is_named", dead_nodes::lost_without_pin),
+        ("a_replacement_takes_a_service_without_a_pin_back_to_its_data", dead_nodes::replaced_without_pin),
         ("the_advice_pins_a_service_that_only_a_lost_node_could_run", || {
             dead_nodes::lost_with_constraint(false)
         }),

@@ -204,10 +204,8 @@ pub(super) fn lost_with_constraint(has_pin: bool) {
     skep(bench, "up").exits(0);
 }
 
-/// Without its pin, the swarm starts the service on n1, with an empty volume. Then a backup copies that too. The restore
-/// must not take the delay of its restart for a failure.
-pub(super) fn lost_without_pin() {
-    let bench = &lab("no-pin", None);
+/// n2 has `web_db`, and a backup of it.
+fn with_service_on_worker(bench: &Bench) {
     let on_n2 = "deploy: {placement: {constraints: [node.role == worker]}}";
     let web =
         format!("services: {{db: {{<<: *store, {on_n2}, volumes: ['db:/data']}}}}\nvolumes: {{db: }}\n");
@@ -215,6 +213,35 @@ pub(super) fn lost_without_pin() {
     bench.inventory(&NODES[..2], &sections(bench, "to: nodes"));
     skep(bench, "up").exits(0);
     skep(bench, "volume backup").exits(0);
+}
+
+/// Without its pin, the swarm starts `web_db` on n1, with an empty volume.
+fn unpin(bench: &Bench) {
+    let free =
+        "--constraint-rm 'node.role == worker' --constraint-rm 'node.labels.skep.volume.web_db == here'";
+    bench.on("n1", &format!("docker service update --detach --restart-delay 30s {free} web_db"));
+    shows(bench, "n1", "web_db", "fresh");
+}
+
+/// The service goes back to its data, and what it has written meanwhile is kept.
+pub(super) fn replaced_without_pin() {
+    let bench = &lab("new-no-pin", None);
+    with_service_on_worker(bench);
+    switch_off(bench, "n2");
+    unpin(bench);
+    skep(bench, &format!("node replace n2 root@{}", bench.address("n4")))
+        .exits(0)
+        .prints("one with the rule `skip` starts empty")
+        .prints("moves to n2");
+    shows(bench, "n4", "web_db", "first");
+    assert_eq!(bench.on("n1", "cat /var/lib/docker/volumes/web_db/_data/page").trim(), "fresh");
+    skep(bench, "status").prints("web_db has 2 copies");
+}
+
+/// A backup copies the empty volume too. The restore must not take the delay of the service's restart for a failure.
+pub(super) fn lost_without_pin() {
+    let bench = &lab("no-pin", None);
+    with_service_on_worker(bench);
     let image =
         bench.on("n1", "docker service inspect -f '{{.Spec.TaskTemplate.ContainerSpec.Image}}' web_db");
     let options =
@@ -222,10 +249,7 @@ pub(super) fn lost_without_pin() {
     bench.on("n1", &format!("docker service create {options} --entrypoint sleep {} 9999", image.trim()));
     switch_off(bench, "n2");
     bench.on("n1", "docker service update --detach --constraint-rm node.role==worker late");
-    let free =
-        "--constraint-rm 'node.role == worker' --constraint-rm 'node.labels.skep.volume.web_db == here'";
-    bench.on("n1", &format!("docker service update --detach --restart-delay 30s {free} web_db"));
-    shows(bench, "n1", "web_db", "fresh");
+    unpin(bench);
 
     let (error, restore) =
         ("has started web_db on n1, without what n2 had in web_db", "volume restore web_db --of n2 --on n1");
