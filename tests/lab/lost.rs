@@ -244,6 +244,10 @@ fn still_answering() {
         home.run("node lost n4 --to n1").contains("back up what it can read, stop its work, and switch off")
     );
     home.nodes.retain(|node| *node != "n4");
+    // The job may have had a run on the read-only node. That is an error until its next run has ended.
+    let failed_run =
+        || Some(home.bench.skep(&["status"]).stdout).filter(|status| status.contains("has failed on n4"));
+    assert_eq!(lasting(150, failed_run), None);
     home.has_all_back(&before, 0);
 
     home.run("node lost n1");
