@@ -27,7 +27,7 @@ jobs:
     timeout-minutes: 120
     # `.ci/run` needs root on Debian 12. Labs need namespaces, and folders that are not on overlayfs.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --cgroupns=host --volume /mnt/labs:/var/tmp --volume /mnt/cache:/var/cache/skep
     steps:
       - uses: actions/checkout@v5
@@ -37,6 +37,9 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: rustup component add clippy rustfmt
       - name: Name a DNS server that lab nodes reach, unlike the container's own
         run: echo 'nameserver 9.9.9.9' >/etc/resolv.conf

@@ -69,11 +69,10 @@ impl Handler for Connection {
 
 impl Node {
     pub(crate) async fn listen(self, listener: TcpListener) {
-        let config = Arc::new(Config {
-            keys: vec![key(&self.name)],
-            auth_rejection_time: Default::default(),
-            ..Config::default()
-        });
+        let mut config = Config::default();
+        config.keys = vec![key(&self.name)];
+        config.auth_rejection_time = Default::default();
+        let config = Arc::new(config);
         while let Ok((stream, _)) = listener.accept().await {
             stream.set_nodelay(true).unwrap();
             let connection = Connection { node: self.clone(), channels: BTreeMap::new() };

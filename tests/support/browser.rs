@@ -27,7 +27,7 @@ const ARGUMENTS: [&str; 9] = [
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 ];
 /// The version of axe-core, and the SHA-256 of its package.
-const AXE: (&str, &str) = ("4.14.0", "2277b0a3ef47af9b52497faa3e71598e86e0a0e5e6eb295207a5657ede4709af");
+const AXE: (&str, &str) = ("4.14.2", "e371a5d1ea99627ab4c1a55c4bcea983e309887f5e86d91472c28a56c84f4d5c");
 /// Only a test that fails waits so long.
 const PATIENCE: Duration = Duration::from_secs(180);
 

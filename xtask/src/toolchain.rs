@@ -160,9 +160,14 @@ impl Machine {
 
 /// Whether a compiler exists and can build skep. That of a distribution is often too old.
 fn is_new_enough(rustc: &str) -> bool {
-    let minor = |version: &str| version.split('.').nth(1)?.parse::<u32>().ok();
     let output = Command::new(rustc).arg("--version").output();
-    output.is_ok_and(|output| minor(&String::from_utf8_lossy(&output.stdout)) >= minor(OLDEST_RUST))
+    output.is_ok_and(|output| builds_skep(&String::from_utf8_lossy(&output.stdout)))
+}
+
+/// Whether a version of Rust is new enough, as rustc or apt prints it.
+pub(crate) fn builds_skep(version: &str) -> bool {
+    let minor = |version: &str| version.split('.').nth(1)?.parse::<u32>().ok();
+    minor(version) >= minor(OLDEST_RUST)
 }
 
 fn sysroot(rustc: &str) -> Result<PathBuf> {
@@ -257,6 +262,14 @@ mod tests {
     #[test]
     fn a_compiler_that_is_missing_cannot_build_skep() {
         assert!(is_new_enough("rustc") && !is_new_enough("/nonexistent/rustc") && !is_new_enough("true"));
+    }
+
+    #[test]
+    fn versions_are_compared_as_numbers() {
+        assert!(
+            builds_skep("rustc 1.100.1 (20ddd0171 2026-11-25)") && builds_skep("1.101.0+dfsg1-1~deb12u1")
+        );
+        assert!(!builds_skep("1.96.0+dfsg1-1~deb12u2") && !builds_skep(""));
     }
 
     #[test]

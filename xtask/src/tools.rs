@@ -9,8 +9,11 @@ use std::process::Command;
 use crate::arch::{self, Arch};
 use crate::build::{output, run};
 use crate::failure::{Failure, Result};
-use crate::toolchain::{Machine, in_path};
+use crate::toolchain::{Machine, builds_skep, in_path};
 use crate::{python, zig};
+
+/// The package with the newest Rust of Debian 12.
+const COMPILER: &str = "rustc-web";
 
 /// Whether packages of the system may be installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,10 +41,11 @@ pub(crate) fn provide(
     }
     let mut packages = Vec::new();
     if !missing(&machine, needed).is_empty() {
-        if !is_debian_12() {
+        packages = for_apt(&machine, needed);
+        let needs_compiler = packages.iter().any(|package| package == COMPILER);
+        if !is_debian_12() || (needs_compiler && !offers_new_compiler()) {
             return Err(Failure::NoTargets(missing(&machine, needed)));
         }
-        packages = for_apt(&machine, needed);
     }
     let needs_zig = !needed.is_empty() && !zig::is_installed();
     if needs_zig && !python::is_complete() {
@@ -78,7 +82,7 @@ fn for_apt(machine: &Machine, controllers: &[&'static str]) -> Vec<String> {
     let mut packages = Vec::new();
     let needs_agents = !missing(machine, &[]).is_empty();
     if needs_agents && !machine.source {
-        packages.extend(["rustc-web", "rust-web-src"].map(str::to_owned));
+        packages.extend([COMPILER, "rust-web-src"].map(str::to_owned));
     }
     for arch in arch::ALL {
         let of = |name: &str| {
@@ -89,7 +93,7 @@ fn for_apt(machine: &Machine, controllers: &[&'static str]) -> Vec<String> {
             packages.extend((arch != machine.host).then(|| arch.gcc_package.to_owned()));
         }
         if without_library(machine, controllers).contains(&arch.gnu) {
-            packages.extend(["rustc-web".to_owned(), of("libstd-rust-web-dev")]);
+            packages.extend([COMPILER.to_owned(), of("libstd-rust-web-dev")]);
         }
     }
     packages.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
@@ -99,6 +103,13 @@ fn for_apt(machine: &Machine, controllers: &[&'static str]) -> Vec<String> {
 fn is_debian_12() -> bool {
     let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
     release.lines().any(|line| line == "VERSION_CODENAME=bookworm") && in_path("apt-get")
+}
+
+/// Debian's compiler follows Rust's releases some months later.
+fn offers_new_compiler() -> bool {
+    let shown = Command::new("apt-cache").args(["show", "--no-all-versions", COMPILER]).output();
+    let shown = String::from_utf8_lossy(&shown.map(|it| it.stdout).unwrap_or_default()).into_owned();
+    shown.lines().filter_map(|line| line.strip_prefix("Version: ")).any(builds_skep)
 }
 
 /// Installs packages by apt, after a question that starts with `reason`. Uses sudo unless this is root.

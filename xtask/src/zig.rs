@@ -12,7 +12,7 @@ use crate::build::{build_with, output, repository, target_dir};
 use crate::failure::{Failure, Result};
 use crate::python;
 
-const PACKAGES: [&str; 2] = ["cargo-zigbuild==0.24.1", "ziglang==0.17.1"];
+const PACKAGES: [&str; 2] = ["cargo-zigbuild==0.25.1", "ziglang==0.17.1"];
 
 /// The version of glibc that controllers need at least. It is older than that of every supported host.
 const GLIBC: &str = "2.28";

@@ -231,7 +231,7 @@ fn copy_keys(from: &str, to: &str, host: &Host) -> Result<(), Fault> {
         if text.last().is_some_and(|last| *last != b'\n') {
             text.push(b'\n');
         }
-        text.extend(missing.iter().flat_map(|key| key.bytes().chain([b'\n'])));
+        text.extend(missing.iter().flat_map(|key| key.bytes().chain(*b"\n")));
         folder.write(file, &text, 0o600, uid, gid)
     };
     added().map_err(|error| Fault::new(keys_file(&home).display(), error))

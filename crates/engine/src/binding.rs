@@ -67,10 +67,10 @@ pub(super) fn join_request(
     binding: &Binding,
 ) -> SwarmJoinRequest {
     SwarmJoinRequest {
-        listen_addr: Some(binding.listen()),
+        listen_addr: binding.listen(),
         advertise_addr: Some(binding.advertised()),
         data_path_addr: binding.data_path(),
-        remote_addrs: Some(remotes),
-        join_token: Some(token.expose_secret().to_owned()),
+        remote_addrs: remotes,
+        join_token: token.expose_secret().to_owned(),
     }
 }

@@ -110,7 +110,24 @@ impl Relay {
 /// Gives a request the form that the engine needs: a `Host` header, and a path instead of a whole URI.
 fn to_engine(mut request: BollardRequest) -> Result<BollardRequest, ApiError> {
     let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
-    *request.uri_mut() = path.parse::<Uri>()?;
+    *request.uri_mut() = without_version(path).parse::<Uri>()?;
     request.headers_mut().insert(HOST, HeaderValue::from_static("docker"));
     Ok(request)
+}
+
+/// Without a version in the path, an engine answers in its own, as it does for skep's other requests. One that is newer
+/// than bollard might refuse bollard's version.
+fn without_version(path: &str) -> &str {
+    path.strip_prefix("/v1.").map_or(path, |rest| rest.trim_start_matches(|it: char| it.is_ascii_digit()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_version_is_taken_from_a_path() {
+        assert_eq!(without_version("/v1.57/nodes/1?force=true"), "/nodes/1?force=true");
+        assert_eq!(without_version("/volumes/v1.2"), "/volumes/v1.2");
+    }
 }

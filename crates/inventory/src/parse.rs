@@ -61,6 +61,8 @@ fn options() -> serde_saphyr::Options {
     serde_saphyr::options! {
         with_snippet: false,
         strict_booleans: true,
+        // Templates of other tools write `port: "22"`.
+        coerce_quoted_scalars: true,
         budget: serde_saphyr::budget! {
             max_depth: 32,
             max_events: 100_000,

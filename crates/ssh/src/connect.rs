@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use russh::client::{self, Handle};
 use russh::keys::{Algorithm, PublicKey};
-use russh::{Preferred, cipher};
+use russh::{Preferred, cipher, kex};
 use tokio::time::{Instant, sleep};
 
 use super::ask::{LoginTimer, SecretPrompt};
 use super::auth::{Authentication, Charge, Ending, LoginEnd};
 use super::error::{ConnectError, ConnectFailure, Unreachable};
 use super::handler::{ConnectionState, HandshakeError, Watcher};
+use super::host_certificate::CertificateTrouble;
 use super::host_key::{AcceptNew, Certificates, HostKeyPolicy, fingerprint};
 use super::known_hosts::{self, KnownHostsError, Verdict};
 use super::quick_ack::Acknowledgement;
@@ -194,8 +195,26 @@ const CIPHERS: &[cipher::Name] = &[
     cipher::AES_128_CTR,
 ];
 
-/// Other algorithms are in russh's order. The hybrid of ML-KEM and X25519 costs both sides together 0.4 ms more than
-/// X25519 alone, and withstands a quantum computer. All of these are safe. CBC and SHA-1 are not among them.
+/// The hybrid of ML-KEM and X25519 costs both sides together 0.4 ms more than X25519 alone, and withstands a quantum
+/// computer. russh's own list lacks the NIST curves and the large groups, and a hardened server may allow only those.
+const KEY_EXCHANGES: &[kex::Name] = &[
+    kex::MLKEM768X25519_SHA256,
+    kex::CURVE25519,
+    kex::CURVE25519_PRE_RFC_8731,
+    kex::ECDH_SHA2_NISTP256,
+    kex::ECDH_SHA2_NISTP384,
+    kex::ECDH_SHA2_NISTP521,
+    kex::DH_GEX_SHA256,
+    kex::DH_G16_SHA512,
+    kex::DH_G18_SHA512,
+    kex::DH_G17_SHA512,
+    kex::DH_G15_SHA512,
+    kex::DH_G14_SHA256,
+    kex::EXTENSION_SUPPORT_AS_CLIENT,
+    kex::EXTENSION_OPENSSH_STRICT_KEX_AS_CLIENT,
+];
+
+/// Other algorithms are in russh's order. All of these are safe. CBC and SHA-1 are not among them.
 fn config(
     options: &Options,
     patience: Duration,
@@ -203,19 +222,19 @@ fn config(
     certificates: Vec<Algorithm>,
 ) -> client::Config {
     let preferred = Preferred {
+        kex: KEY_EXCHANGES.into(),
         key: host_keys.into(),
         host_key_certificates: certificates.into(),
         cipher: CIPHERS.into(),
         ..Preferred::DEFAULT
     };
-    client::Config {
-        keepalive_interval: Some(options.keepalive),
-        keepalive_max: KEEPALIVES,
-        inactivity_timeout: Some(longest_silence(options, patience)),
-        nodelay: true,
-        preferred,
-        ..client::Config::default()
-    }
+    let mut config = client::Config::default();
+    config.keepalive_interval = Some(options.keepalive);
+    config.keepalive_max = KEEPALIVES;
+    config.inactivity_timeout = Some(longest_silence(options, patience));
+    config.nodelay = true;
+    config.preferred = preferred;
+    config
 }
 
 /// Longer than any silence of a working connection. Keepalives end a dead connection sooner, but they only run after
@@ -240,6 +259,11 @@ fn handshake_failure(error: HandshakeError, seen: &ConnectionState) -> ConnectFa
         russh::Error::NoCommonAlgo { kind, theirs, .. } => {
             ConnectFailure::NoCommonAlgorithm { kind: kind_word(&kind).into(), offered: theirs }
         }
+        // russh refuses such a certificate before skep sees it. skep's own refusals are errors of their own.
+        russh::Error::UnknownKey => ConnectFailure::HostCertificate(format!(
+            "its certificate is not accepted: {}",
+            CertificateTrouble::NotOfAHost
+        )),
         other => ConnectFailure::Protocol(other.to_string()),
     }
 }

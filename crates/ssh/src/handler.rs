@@ -96,18 +96,14 @@ pub(super) struct Watcher {
 impl client::Handler for Watcher {
     type Error = HandshakeError;
 
-    /// Also called for each later key exchange. The key must still be the one that was trusted.
+    /// Called once. In later key exchanges, russh accepts only the same key.
     async fn check_server_key(&mut self, offered: &PublicKeyOrCertificate) -> Result<bool, Self::Error> {
         let key = offered.public_key();
-        let mut seen = self.seen.lock();
-        if let Some((known, _)) = &seen.host_key {
-            return Ok(known.key_data() == key.key_data());
-        }
         let trust = match offered.certificate() {
             Some(certificate) => self.policy.judge_certificate(certificate)?,
             None => self.policy.judge(&key)?,
         };
-        seen.host_key = Some((key, trust));
+        self.seen.lock().host_key = Some((key, trust));
         Ok(true)
     }
 

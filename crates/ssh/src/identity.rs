@@ -4,7 +4,6 @@
 mod certificate;
 mod key_file;
 mod legacy_pem;
-mod short_scalar;
 mod signing_key;
 #[cfg(test)]
 mod tests;

@@ -1,11 +1,8 @@
 //! The task that drains a channel.
 //!
-//! russh delivers the messages of all channels of a connection one after the other, and waits if a channel's queue is
-//! full. A channel that is not read would halt all others, keepalives included. russh also opens a channel's window
-//! again as soon as data arrives, so the window does not slow the sender down. Therefore each channel has a task that
-//! always reads, and that keeps what the consumer has not taken yet. The amount is limited per channel. The limit is
-//! far above what piles up if the consumer reads at all. Beyond the limit the command ends with an error, because the
-//! only alternatives are to halt the other channels or to run out of memory.
+//! Output, errors and the exit status of a command arrive in one queue. Each channel has a task that always reads it, so
+//! the end of a command is known even if nobody reads its output. The task keeps what the consumer has not taken yet, up
+//! to a limit that is far above what piles up if the consumer reads at all. Beyond it, the command ends with an error.
 
 use std::convert::Infallible;
 use std::io;

@@ -21,13 +21,13 @@ pub(crate) enum Unobserved {
     /// It is not switched off, but skep cannot read it.
     Blocked(Obstacle, Fault),
     /// Another run is working there.
-    Busy(LockOwner),
+    Busy(Box<LockOwner>),
 }
 
 impl From<SessionError> for Unobserved {
     fn from(error: SessionError) -> Self {
         match error {
-            SessionError::Held(owner) => Self::Busy(*owner),
+            SessionError::Held(owner) => Self::Busy(owner),
             error @ SessionError::Gone { .. } => Self::Failed(error.into()),
             error @ SessionError::Passed(_) => Self::Blocked(Obstacle::Busy, error.into()),
             error => Self::Blocked(Obstacle::Other, error.into()),

@@ -76,7 +76,7 @@ impl<'a> Run<'a> {
             let sessions = look.fleet.sessions.keys();
             let gives_way = lock && concurrent_runs::is_ours(sessions, &busy, jiff::Timestamp::now());
             if !gives_way || !wait.goes_on().await {
-                let busy = busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner)));
+                let busy = busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner.into())));
                 look.missed.extend(busy);
                 return Ok(());
             }
@@ -125,7 +125,7 @@ impl<'a> Run<'a> {
         look.missed.retain(|name, _| nodes.iter().all(|node| node.name != *name));
         let options = fleet::Options { retry_for, ..self.fleet_options() };
         let busy = self.look_at(nodes, &options, lock, look).await?;
-        look.missed.extend(busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner))));
+        look.missed.extend(busy.into_iter().map(|(name, owner)| (name, Unobserved::Busy(owner.into()))));
         Ok(())
     }
 
@@ -168,7 +168,7 @@ impl<'a> Run<'a> {
                     }
                 }
                 Err(Unobserved::Fresh(_)) if may_be_set_up => look.fleet.add_fresh(&name).await,
-                Err(Unobserved::Busy(owner)) => busy.push((name, owner)),
+                Err(Unobserved::Busy(owner)) => busy.push((name, *owner)),
                 Err(why) => drop(look.missed.insert(name, why)),
             }
         }

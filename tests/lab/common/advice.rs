@@ -87,7 +87,7 @@ pub(crate) fn commands(report: &str) -> Vec<String> {
     let parts: Vec<_> = report.split_once("help:").map_or("", |(_, help)| help).split('`').collect();
     let is_command =
         |code: &str| code.starts_with("--") || PROGRAMS.iter().any(|start| code.starts_with(start));
-    let named = parts.chunks_exact(2).filter(|pair| is_command(pair[1])).enumerate();
+    let named = parts.as_chunks::<2>().0.iter().filter(|pair| is_command(pair[1])).enumerate();
     named
         .take_while(|(place, pair)| *place == 0 || pair[0].contains("then"))
         .map(|(_, pair)| pair[1].to_owned())

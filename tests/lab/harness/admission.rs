@@ -28,7 +28,11 @@ impl Admission {
     /// Waits for room, and runs the test.
     pub(super) fn run(&self, test: impl FnOnce()) {
         let turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
-        while self.running.load(Ordering::Relaxed) >= self.always && idle_part() < ROOM {}
+        while self.running.load(Ordering::Relaxed) >= self.always {
+            if idle_part() >= ROOM {
+                break;
+            }
+        }
         self.running.fetch_add(1, Ordering::Relaxed);
         let _running = Running(&self.running);
         drop(turn);

@@ -38,11 +38,13 @@ async fn run(arguments: Vec<String>) -> Result<(), Failure> {
     let [user, key, known_hosts, hosts @ ..] = arguments.as_slice() else {
         return Err("usage: floor USER KEY KNOWN_HOSTS HOST…".into());
     };
+    let mut config = Config::default();
+    config.nodelay = true;
     let login = Arc::new(Login {
         user: user.clone(),
         key: Arc::new(load_secret_key(key, None)?),
         known_hosts: known_hosts.into(),
-        config: Arc::new(Config { nodelay: true, ..Config::default() }),
+        config: Arc::new(config),
     });
     let mut hosts: JoinSet<Result<(), Failure>> = hosts
         .iter()

@@ -28,7 +28,7 @@ impl Proxies {
         let setting = |line: &str| {
             let (name, value) = line.split_once(' ')?;
             let value = value.trim_end_matches(';').trim_matches('"');
-            Some((name.to_ascii_lowercase(), value.to_owned())).filter(|_| !value.is_empty())
+            (!value.is_empty()).then(|| (name.to_ascii_lowercase(), value.to_owned()))
         };
         let is_proxy =
             |(name, _): &(String, String)| VARIABLES.iter().any(|(_, setting)| name.starts_with(setting));

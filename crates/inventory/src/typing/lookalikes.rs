@@ -73,7 +73,7 @@ pub(crate) fn lookalikes(text: &str) -> Vec<Diagnostic> {
     // After an error, the parser has no more events. The error is reported elsewhere.
     for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
         match event {
-            Event::Scalar(value, style, ..) => {
+            Event::Scalar { value, style, .. } => {
                 let (kind, is_key) = walk.scalar(&value);
                 let span = span.start.byte_offset().zip(span.end.byte_offset());
                 let Some((start, raw)) = span.and_then(|(start, end)| Some((start, text.get(start..end)?)))
@@ -83,12 +83,12 @@ pub(crate) fn lookalikes(text: &str) -> Vec<Diagnostic> {
                 let written = Written { raw, value: &value, start, style };
                 problems.extend(problem(text, &written, kind, is_key));
             }
-            Event::Alias(_) => {
+            Event::Alias { .. } => {
                 walk.scalar("");
             }
-            Event::MappingStart(..) => walk.open(true),
-            Event::SequenceStart(..) => walk.open(false),
-            Event::MappingEnd | Event::SequenceEnd => {
+            Event::MappingStart { .. } => walk.open(true),
+            Event::SequenceStart { .. } => walk.open(false),
+            Event::MappingEnd { .. } | Event::SequenceEnd { .. } => {
                 walk.open.pop();
             }
             _ => {}
@@ -180,7 +180,7 @@ fn span_of(written: &Written<'_>) -> Range<usize> {
 }
 
 fn is_quoted(written: &Written<'_>) -> bool {
-    written.style != ScalarStyle::Plain
+    !matches!(written.style, ScalarStyle::Plain { .. })
 }
 
 /// An escape such as `\u201c` changes nothing, because no word can have such a character.

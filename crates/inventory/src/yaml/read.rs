@@ -75,8 +75,8 @@ impl<'t> YamlReader<'t> {
                 self.end = span.end;
             }
             match event {
-                Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
-                Event::StreamEnd | Event::SequenceEnd | Event::MappingEnd => break,
+                Event::StreamStart { .. } | Event::DocumentStart { .. } | Event::DocumentEnd { .. } => {}
+                Event::StreamEnd { .. } | Event::SequenceEnd { .. } | Event::MappingEnd { .. } => break,
                 event => return Ok(Some((event, Location { file: self.file, span }))),
             }
         }
@@ -89,10 +89,12 @@ impl<'t> YamlReader<'t> {
         let before = self.values;
         let (mark, anchor) = (event.tag().and_then(|tag| self.mark(tag)), event.anchor_id());
         let value = match event {
-            Event::Alias(id) if self.dialect != Dialect::Edited => return self.alias(id, &place).map(Some),
-            Event::Scalar(text, style, _, tag) => self.scalar(&text, style, tag.as_deref(), &place)?,
-            Event::SequenceStart(..) => Value::List(self.items(depth + 1)?),
-            Event::MappingStart(..) => Value::Map(self.pairs(depth + 1)?),
+            Event::Alias { anchor_id, .. } if self.dialect != Dialect::Edited => {
+                return self.alias(anchor_id, &place).map(Some);
+            }
+            Event::Scalar { value, style, tag, .. } => self.scalar(&value, style, tag.as_deref(), &place)?,
+            Event::SequenceStart { .. } => Value::List(self.items(depth + 1)?),
+            Event::MappingStart { .. } => Value::Map(self.pairs(depth + 1)?),
             _ => Value::Null,
         };
         if !self.is_compose() {
@@ -125,8 +127,8 @@ impl<'t> YamlReader<'t> {
             return Err(Diagnostic::error(at, message, help));
         }
         self.values += text.len() / BYTES_PER_VALUE;
-        let is_text =
-            style != ScalarStyle::Plain || tag.is_some_and(|tag| tag.is_yaml_core_schema_tag("str"));
+        let is_text = !matches!(style, ScalarStyle::Plain { .. })
+            || tag.is_some_and(|tag| tag.is_yaml_core_schema_tag("str"));
         Ok(match text {
             text if is_text => Value::Text(text.to_owned()),
             "" | "~" | "null" | "Null" | "NULL" => Value::Null,
@@ -214,7 +216,7 @@ const NO_BREAK_SPACE: &str =
 /// Finds characters in unquoted text that were probably copied from a web page.
 fn from_a_web_page(text: &str, style: ScalarStyle) -> Option<(&'static str, &'static str)> {
     match text {
-        _ if style != ScalarStyle::Plain => None,
+        _ if !matches!(style, ScalarStyle::Plain { .. }) => None,
         text if text.contains('\u{a0}') => Some(("this text contains a non-breaking space", NO_BREAK_SPACE)),
         text if text.starts_with(['“', '”', '‘', '’']) => Some((
             "these are typographic quotes, which would become part of the text",

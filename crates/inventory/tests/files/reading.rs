@@ -266,6 +266,8 @@ fn other_forms_mean_the_same() {
         ("key: $HOME/.ssh/pi", "key: /home/me/.ssh/pi"),
         ("key: \"${HOME}/.ssh/pi\"", "key: /home/me/.ssh/pi"),
         ("key: 2024", "key: \"2024\""),
+        ("port: \"2222\"", "port: 2222"),
+        ("port: '2222'", "port: 2222"),
         ("password: {env: $PI}", "password: {env: PI}"),
     ] {
         assert_eq!(meaning(&login(typed)), meaning(&login(meant)), "{typed}");

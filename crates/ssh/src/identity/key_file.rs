@@ -10,7 +10,6 @@ use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::Mutex;
 
 use super::legacy_pem::LegacyPem;
-use super::short_scalar;
 use super::signing_key::SigningKey;
 use crate::ask::{Question, SecretPrompt};
 
@@ -102,10 +101,7 @@ impl KeyFile {
         } else {
             return match decode_secret_key(pem, None) {
                 Ok(key) => Self::unlocked(key),
-                Err(error) => match pem_body(pem).and_then(|body| short_scalar::read(&body)) {
-                    Some(key) => Self::unlocked(key),
-                    None => Self::Unusable(format!("is not a private key that skep can read: {error}")),
-                },
+                Err(error) => Self::Unusable(format!("is not a private key that skep can read: {error}")),
             };
         };
         match format {
@@ -209,10 +205,9 @@ fn decrypt(format: Format, text: &SecretString, passphrase: &SecretString) -> Re
     match format {
         Format::OpenSsh => {
             let locked = PrivateKey::from_openssh(text).map_err(|error| unfit(error.to_string()))?;
-            let passphrase = passphrase.expose_secret();
-            locked.decrypt(passphrase).or_else(|error| match error {
-                ssh_key::Error::Crypto => Err(Refused::Wrong),
-                other => short_scalar::unlock(&locked, passphrase).ok_or_else(|| unfit(other.to_string())),
+            locked.decrypt(passphrase.expose_secret()).map_err(|error| match error {
+                ssh_key::Error::Crypto => Refused::Wrong,
+                other => unfit(other.to_string()),
             })
         }
         Format::LegacyPem => LegacyPem::parse(text).map_err(unfit)?.open(passphrase).ok_or(Refused::Wrong),

@@ -21,7 +21,7 @@ pub struct SigningKey {
 enum PrivateHalf {
     /// Ed25519 and ECDSA.
     Elliptic(Box<PrivateKey>),
-    // The crate `rsa` leaks timing when it signs (RUSTSEC-2023-0071); ring does not.
+    /// ring signs in constant time, with assembly for both architectures.
     Rsa(Box<RsaKeyPair>),
 }
 
@@ -82,13 +82,13 @@ fn sign_rsa(pair: &RsaKeyPair, hash: Option<HashAlg>, data: &[u8]) -> Result<Sig
 /// The key in the form that ring uses. None if ring does not support the key, see [`unfit_rsa`].
 fn rsa(pair: &RsaKeypair) -> Option<RsaKeyPair> {
     let (public, private) = (pair.public(), pair.private());
-    let bytes = |number: &Mpint| number.as_positive_bytes().map(<[u8]>::to_vec);
-    let (d, p, q) = (bytes(private.d())?, bytes(private.p())?, bytes(private.q())?);
+    let bytes = |number: &Mpint| number.as_bytes().to_vec();
+    let (d, p, q) = (bytes(private.d()), bytes(private.p()), bytes(private.q()));
     let components = KeyPairComponents {
-        public_key: PublicKeyComponents { n: bytes(public.n())?, e: bytes(public.e())? },
+        public_key: PublicKeyComponents { n: bytes(public.n()), e: bytes(public.e()) },
         dP: crt_exponent(&d, &p)?,
         dQ: crt_exponent(&d, &q)?,
-        qInv: bytes(private.iqmp())?,
+        qInv: bytes(private.iqmp()),
         d,
         p,
         q,

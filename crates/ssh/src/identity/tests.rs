@@ -59,10 +59,9 @@ async fn unlock(
 /// Checks that `key` signs and that its public key confirms the signature.
 fn signs(key: &SigningKey, name: &str) {
     use russh::keys::signature::Verifier;
-    use russh::keys::ssh_encoding::Decode;
     let hash = Some(russh::keys::HashAlg::Sha256);
     let signature = key.sign(hash, b"data").unwrap_or_else(|why| panic!("{name}: {why}"));
-    let signature = russh::keys::ssh_key::Signature::decode(&mut &signature[..]).unwrap();
+    let signature = russh::keys::ssh_key::Signature::try_from(&signature[..]).unwrap();
     Verifier::verify(key.public(), b"data", &signature).unwrap_or_else(|error| panic!("{name}: {error}"));
 }
 

@@ -44,7 +44,7 @@ fn name_in(answer: &[u8], address: IpAddr) -> Option<String> {
     let reverse = reverse(address);
     packet.answers.iter().find_map(|record| match &record.rdata {
         RData::PTR(name) if record.name.to_string().eq_ignore_ascii_case(&reverse) => {
-            Some(name.0.to_string()).filter(|_| name.0.is_valid_hostname())
+            name.0.is_valid_hostname().then(|| name.0.to_string())
         }
         _ => None,
     })

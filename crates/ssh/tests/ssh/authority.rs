@@ -122,6 +122,7 @@ async fn a_certificate_of_another_authority_or_of_a_user_is_none() {
     let Some((server, _)) = certified(&["-n", "127.0.0.1"]) else { return };
     let error = refusal(&target(&server), &strict()).await.to_string();
     assert!(error.contains("it is a certificate of a user, not of a host"), "{error}");
+    connect(&target(&server), &trusting()).await.expect("a host with a plain key");
 
     // An authority for other hosts is none for this one.
     let Some((server, _)) = certified(&GOOD) else { return };

@@ -1,6 +1,7 @@
 //! Sessions against real OpenSSH servers on loopback.
 
 mod agent;
+mod algorithms;
 mod authority;
 mod config;
 mod jump;

@@ -7,7 +7,8 @@ use quote::ToTokens;
 use syn::punctuated::Punctuated;
 use syn::visit_mut::{self, VisitMut};
 use syn::{
-    Attribute, Field, Fields, FnArg, ImplItem, Item, ItemImpl, Signature, Token, TraitItem, Type, Visibility,
+    Attribute, Field, Fields, FnArg, ImplItem, Item, ItemImpl, ReceiverKind, Signature, Token, TraitItem,
+    Type, Visibility,
 };
 
 use super::modules::{Modules, Name, defined_by, imports, parse};
@@ -127,7 +128,7 @@ fn describe(item: &Item) -> Vec<String> {
 }
 
 fn additions(item: &ItemImpl) -> Vec<String> {
-    if let Some((_, name, _)) = &item.trait_ {
+    if let Some((name, _)) = &item.trait_ {
         return vec![implementation(name)];
     }
     let public = item.items.iter().filter_map(|member| match member {
@@ -165,10 +166,20 @@ fn fields(all: &Fields, is_visible: fn(&Field) -> bool) -> String {
     if shown.is_empty() { String::new() } else { format!(" {{{}}}", shown.join(", ")) }
 }
 
+/// The type of `self`, however it is written.
+fn receiver(kind: &ReceiverKind) -> String {
+    match kind {
+        ReceiverKind::Value => "Self".to_owned(),
+        ReceiverKind::Reference(_, lifetime, mutable) => text(&quote::quote!(& #lifetime #mutable Self)),
+        ReceiverKind::Typed(_, written) => text(written),
+        _ => panic!("a new kind of `self`"),
+    }
+}
+
 /// Without the names of the arguments.
 fn signature(one: &Signature) -> String {
     let inputs = one.inputs.iter().map(|input| match input {
-        FnArg::Receiver(own) => format!("self: {}", text(&own.ty)),
+        FnArg::Receiver(own) => format!("self: {}", receiver(&own.kind)),
         FnArg::Typed(other) => text(&other.ty),
     });
     let head =

@@ -286,8 +286,8 @@ fn call(id: u32, version: u32) -> [u8; 44] {
     const NULL: u32 = 0;
     let words = [LAST | 40, id, CALL, RPC, NFS, version, NULL, 0, 0, 0, 0];
     let mut bytes = [0; 44];
-    for (place, word) in bytes.chunks_exact_mut(4).zip(words) {
-        place.copy_from_slice(&word.to_be_bytes());
+    for (place, word) in bytes.as_chunks_mut().0.iter_mut().zip(words) {
+        *place = word.to_be_bytes();
     }
     bytes
 }
@@ -305,8 +305,7 @@ enum Reply {
 fn parse(bytes: &[u8], id: u32) -> Result<Reply, &'static str> {
     const REPLY: u32 = 1;
     const SHORT: &str = "its answer ends too early";
-    let mut words =
-        bytes.chunks_exact(4).map(|word| u32::from_be_bytes(word.try_into().expect("four bytes")));
+    let mut words = bytes.as_chunks().0.iter().copied().map(u32::from_be_bytes);
     let mut word = || words.next().ok_or(SHORT);
     if word()? != id {
         return Err("its answer is to another question");

@@ -68,7 +68,7 @@ impl Planner<'_> {
             }
             let host = &view.hosts[&node.name];
             let known = match OnDisk::read(host) {
-                None => Some(String::new()).filter(|_| host.facts.swarm_files.certificate.is_empty()),
+                None => host.facts.swarm_files.certificate.is_empty().then(String::new),
                 Some(OnDisk { node_id, .. }) => Some(node_id).filter(|id| membership.by_id(id).is_some()),
             };
             let action = match (self.settings.address(node, host), known) {
