@@ -36,7 +36,7 @@ pub(crate) const REPLUG: &str = "skep-replug";
 /// Runs runc with these arguments. Whatever fails before that, the container still starts.
 pub fn main(arguments: &[OsString]) -> ExitCode {
     let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
-    let path = |flag| words.windows(2).find(|pair| pair[0] == flag).map(|pair| Path::new(pair[1]));
+    let path = |flag| words.array_windows().find(|[word, _]| *word == flag).map(|[_, path]| Path::new(*path));
     match (&words[..], path("--bundle").or_else(|| path("--process"))) {
         ([REPLUG], _) => return replug::restart_stale(),
         ([.., id], Some(bundle)) if words.contains(&"create") => drop(prepare(bundle, id)),

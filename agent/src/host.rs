@@ -78,7 +78,7 @@ impl Host {
     /// The real path of the file that the host calls `absolute`.
     pub fn path(&self, absolute: impl AsRef<Path>) -> PathBuf {
         let absolute = absolute.as_ref();
-        self.root.join(absolute.strip_prefix("/").unwrap_or(absolute))
+        self.root.join(absolute.trim_prefix("/"))
     }
 
     /// A program to run on the host. It is searched for in the system's own directories only, whatever `PATH` says,

@@ -58,7 +58,7 @@ pub(crate) async fn look_now(session: &HostSession) -> Result<LastLooks, Fault> 
     let before = instance(session).await?;
     let stopped = || stopped(session);
     session.output_of(&signal("USR1"), MOST_PRINTED).await.map_err(|_| stopped())?;
-    let mut wait = Wait::new("the poll to end", Duration::from_secs(6 * 3600)).shown_by_caller();
+    let mut wait = Wait::new("the poll to end", Duration::from_hours(6)).shown_by_caller();
     while wait.goes_on().await {
         let now = instance(session).await?;
         if !now.runs || (now.last.any.is_none() && before.last.any.is_some()) {

@@ -23,7 +23,7 @@ pub(crate) fn shares(bench: &Bench, root: &str) -> String {
 }
 
 /// Longer than Docker waits for a mount, on a computer that does other things too.
-const BOOT: Duration = Duration::from_secs(10 * 60);
+const BOOT: Duration = Duration::from_mins(10);
 
 pub(crate) const NODES: [(&str, &str); 2] = [("n1", "worker"), ("n2", "manager")];
 

@@ -18,7 +18,7 @@ const BOARD: &str = "n3";
 const FOLDER: &str = "/var/shared/folder";
 
 /// Longer than a task needs on a machine, on a computer that does other things too.
-pub(crate) const START: Duration = Duration::from_secs(8 * 60);
+pub(crate) const START: Duration = Duration::from_mins(8);
 
 /// Gives a machine images of `real_images.sh`, as `localhost/NAME:1`.
 pub(crate) fn give_images(bench: &Bench, node: &str, architecture: &str, names: &str) {

@@ -13,7 +13,7 @@ const USER: &str = "1000:1000";
 const TWO_USERS: &str = "in the share `shared` on n1 may be read-only on other nodes";
 
 /// Longer than a service needs to move, on a computer that does other things too.
-const MOVES: Duration = Duration::from_secs(5 * 60);
+const MOVES: Duration = Duration::from_mins(5);
 
 /// Begins with a swarm that has no shares.
 pub(crate) fn service_moves(bench: &Bench) {

@@ -51,7 +51,7 @@ fn packages() -> Result<BTreeSet<Package>> {
 fn package(line: &str) -> Option<Package> {
     let (package, licence) = line.split_once('|')?;
     // Cargo marks where it leaves a cycle, which dependencies of tests may form.
-    let licence = licence.strip_suffix(" (*)").unwrap_or(licence);
+    let licence = licence.trim_suffix(" (*)");
     let id: Vec<&str> = package.split(' ').take(2).collect();
     Some(Package { id: id.join(" "), licence: licence.to_owned() })
 }

@@ -19,7 +19,7 @@ use crate::mask::masked_output;
 const QUICK: Duration = Duration::from_secs(4);
 const LIMIT: Duration = Duration::from_secs(120);
 /// The limit for a dump, and for the removal of a large volume.
-const LONG: Duration = Duration::from_secs(6 * 3600);
+const LONG: Duration = Duration::from_hours(6);
 
 /// The engine of this node.
 #[derive(Clone, Copy)]

@@ -11,7 +11,7 @@ use super::{Mode, Presence, Purpose, disk, now};
 use crate::host::Fault;
 
 /// How long a further target is left out after a failure, and how often the first one frees room.
-const PAUSE: Duration = Duration::from_secs(15 * 60);
+const PAUSE: Duration = Duration::from_mins(15);
 
 impl Worker<'_> {
     pub(super) fn copy_frequent(&mut self) -> Result<(), Fault> {

@@ -153,7 +153,7 @@ impl Worker<'_> {
         let damaged = unrestored(errors, |path| known.contains(path));
         for path in &damaged {
             // A folder has what restic could read of it.
-            let _ = fs::remove_file(folder.join(path.strip_prefix("/").unwrap_or(path)));
+            let _ = fs::remove_file(folder.join(path.trim_prefix("/")));
         }
         let inner = |path: &PathBuf| path.components().skip(2).collect::<PathBuf>().display().to_string();
         let mut names: Vec<_> = damaged.iter().map(inner).collect();

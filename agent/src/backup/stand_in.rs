@@ -20,7 +20,7 @@ use crate::marks::ABSENT;
 /// The note with the repository that has got the last state, if a stand-in has it.
 const CURRENT: &str = "/var/lib/skep/backup/stand-in";
 /// A stand-in needs all files once. So a frequent copy first gives the holder the time for a reboot.
-const REBOOT: Duration = Duration::from_secs(5 * 60);
+const REBOOT: Duration = Duration::from_mins(5);
 const KEPT: u64 = 7 * 86_400;
 /// A node in the same network takes a connection at once, however busy it is.
 const CONNECT: Duration = Duration::from_secs(2);

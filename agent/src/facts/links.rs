@@ -146,7 +146,7 @@ fn drops(rules: &str, bridge: &str) -> bool {
         let ["-A", chain, conditions @ .., "-j", "ACCEPT"] = &words[..] else { return false };
         let is_for_host =
             ["input", "output", "_inp", "_out"].iter().any(|end| chain.to_lowercase().ends_with(end));
-        let names_bridge = conditions.windows(2).any(|pair| pair[0] == "-i" && fits(pair[1]));
+        let names_bridge = conditions.array_windows().any(|[flag, name]| *flag == "-i" && fits(name));
         let is_for_all = *chain == "FORWARD" && conditions.is_empty();
         let is_by_source = conditions.contains(&"-s") && !conditions.contains(&"-i");
         !is_for_host

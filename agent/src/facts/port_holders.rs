@@ -97,7 +97,7 @@ fn owners(host: &Host, mut sockets: BTreeSet<u64>) -> BTreeMap<u64, Program> {
 
 /// The inode number in `socket:[12345]`.
 fn inode(link: &str) -> Option<u64> {
-    link.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+    link.strip_circumfix("socket:[", ']')?.parse().ok()
 }
 
 fn program(host: &Host, pid: u32) -> Program {

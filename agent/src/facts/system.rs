@@ -117,7 +117,7 @@ pub fn assignments(text: &str) -> BTreeMap<String, String> {
 fn unquoted(value: &str) -> String {
     let inner = ['"', '\'']
         .into_iter()
-        .find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote).map(|inner| (quote, inner)));
+        .find_map(|quote| value.strip_circumfix(quote, quote).map(|inner| (quote, inner)));
     match inner {
         Some(('\'', inner)) => inner.to_owned(),
         Some((_, inner)) => unescaped(inner),

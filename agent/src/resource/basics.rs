@@ -168,8 +168,7 @@ impl Kind for Basics {
 
     fn describe(change: &Change) -> Description {
         let changes = |path: &str| change.files.iter().any(|file| file.path.to_str() == Some(path));
-        let zone =
-            change.time_zone.as_ref().map(|place| place.strip_prefix(ZONES).unwrap_or(place).display());
+        let zone = change.time_zone.as_ref().map(|place| place.trim_prefix(ZONES).display());
         let named = change.files.iter().find(|file| file.path.to_str() == Some("/etc/hostname"));
         let name = change.running.as_deref().or_else(|| Some(named?.after.as_deref()?.trim()));
         let parts = [

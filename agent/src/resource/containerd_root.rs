@@ -103,7 +103,7 @@ fn copy(from: &Path, part: &Path, to: &Path, host: &Host) -> Result<(), Fault> {
     }
     let [from, part, to] = [from, part, to].map(Path::to_string_lossy);
     let run = |program, arguments: &[&str]| {
-        host.run_within(Duration::from_secs(12 * 3600), program, arguments)?
+        host.run_within(Duration::from_hours(12), program, arguments)?
             .expect_success("copying the data of containerd")
     };
     run("cp", &["-a", "-x", "--reflink=auto", "--", &format!("{from}/."), &part])?;

@@ -88,7 +88,7 @@ impl Created {
 
 /// The name of a path in the list of `top`.
 pub(crate) fn name_of(top: &Path, path: &Path) -> String {
-    path.strip_prefix(top).unwrap_or(path).to_string_lossy().into_owned()
+    path.trim_prefix(top).to_string_lossy().into_owned()
 }
 
 /// The path of such a name. That of `top` itself is empty.

@@ -262,7 +262,7 @@ impl Writer<'_> {
     }
 
     fn keep_overwritten(&self, path: &Path, content: &[u8], folder: &Path) -> Result<(), Fault> {
-        let whole = path.strip_prefix("/").unwrap_or(path);
+        let whole = path.trim_prefix("/");
         match self.to {
             Destination::Project(home) => {
                 let name = path.strip_prefix(home.folder()).unwrap_or(whole);

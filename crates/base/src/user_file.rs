@@ -28,12 +28,12 @@ pub fn values(text: &str) -> impl Iterator<Item = (usize, &str)> {
 /// The value in one such line. Empty if it has none.
 pub fn value(line: &str) -> &str {
     let line = line.trim();
-    let line = line.strip_prefix("export ").unwrap_or(line);
+    let line = line.trim_prefix("export ");
     let is_name = |name: &str| name.trim().chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     let value =
         line.split_once('=').filter(|(name, _)| is_name(name)).map_or(line, |(_, value)| value.trim());
     let value = if value.starts_with('#') { "" } else { value.split(" #").next().unwrap_or_default().trim() };
-    ['"', '\''].iter().find_map(|quote| value.strip_prefix(*quote)?.strip_suffix(*quote)).unwrap_or(value)
+    ['"', '\''].iter().find_map(|quote| value.strip_circumfix(*quote, *quote)).unwrap_or(value)
 }
 
 #[cfg(test)]

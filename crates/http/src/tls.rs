@@ -77,7 +77,7 @@ impl ServerCertVerifier for Verifier {
         match verify_server_cert_signed_by_trust_anchor(&parsed, store, chain, now, self.algorithms.all) {
             // `openssl req -x509` makes such certificates. Their dates are checked before this error.
             Err(error) if format!("{error:?}").contains("CaUsedAsEndEntity") => {
-                trusted.contains(own).then_some(()).ok_or(CertificateError::UnknownIssuer)?
+                trusted.contains(own).ok_or(CertificateError::UnknownIssuer)?
             }
             checked => checked?,
         }

@@ -55,7 +55,7 @@ pub(super) fn address_trouble(address: &str) -> Option<(&'static str, &'static s
             && !part.starts_with('-')
             && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_')
     };
-    let name = address.strip_suffix('.').unwrap_or(address);
+    let name = address.trim_suffix('.');
     let number = name.rsplit('.').next().is_some_and(|last| last.chars().all(|c| c.is_ascii_digit()));
     (number || name.len() > 253 || !name.split('.').all(label))
         .then_some(("is neither an IP address nor a host name", WANTED))

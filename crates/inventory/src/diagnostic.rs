@@ -162,18 +162,13 @@ impl Diagnostic {
 
 /// The nearest range that is inside `text` and cuts no character in two.
 fn on_characters(text: &str, span: &Range<usize>) -> Range<usize> {
-    let start = floor(text, span.start);
-    start..(span.end.max(start)..text.len()).find(|end| text.is_char_boundary(*end)).unwrap_or(text.len())
-}
-
-/// The nearest place at or before `at` that cuts no character in two.
-pub(crate) fn floor(text: &str, at: usize) -> usize {
-    (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
+    let start = text.floor_char_boundary(span.start);
+    start..text.ceil_char_boundary(span.end.max(start))
 }
 
 /// Line and column, from 1, of a byte of `text`; columns count characters.
 pub fn line_and_column(text: &str, byte: usize) -> (usize, usize) {
-    let before = &text[..floor(text, byte)];
+    let before = &text[..text.floor_char_boundary(byte)];
     let line_start = before.rfind('\n').map_or(0, |at| at + 1);
     let line = before.matches('\n').count() + 1;
     (line, before[line_start..].chars().count() + 1)

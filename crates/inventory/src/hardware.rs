@@ -76,7 +76,7 @@ pub struct Disk {
 
 /// The label of the nodes that list this path. It does not have the device's name, so another name stops no task.
 pub fn label(path: &Path) -> String {
-    let below = path.strip_prefix("/dev").unwrap_or(path).to_string_lossy();
+    let below = path.trim_prefix("/dev").to_string_lossy();
     LABEL.to_owned() + &below.replace(|c: char| !c.is_ascii_alphanumeric() && !"_.".contains(c), "-")
 }
 

@@ -153,7 +153,7 @@ mod tests {
         let (before, after) = text.split_once(heading).expect("the heading");
         let body = after.trim_start_matches('\n');
         let (part, rest) = body.split_once("\n\n").unwrap_or((body, ""));
-        let bare: Vec<_> = part.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).collect();
+        let bare: Vec<_> = part.lines().map(|line| line.trim_prefix("# ")).collect();
         format!("{before}\n{}\n{rest}", bare.join("\n"))
     }
 

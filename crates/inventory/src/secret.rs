@@ -245,9 +245,7 @@ impl<'de> Visitor<'de> for SecretVisitor {
 /// The name of a variable. A shell also writes it as `$NAME` or `${NAME}`.
 pub(super) fn variable(written: String) -> String {
     match written.strip_prefix('$') {
-        Some(name) => {
-            name.strip_prefix('{').and_then(|name| name.strip_suffix('}')).unwrap_or(name).to_owned()
-        }
+        Some(name) => name.strip_circumfix('{', '}').unwrap_or(name).to_owned(),
         None => written,
     }
 }

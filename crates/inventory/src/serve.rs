@@ -239,7 +239,7 @@ impl<'a> GitAddress<'a> {
             !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || ".-_:".contains(c));
         let is_odd = [url, host, path].iter().any(|part| part.is_empty() || part.starts_with(['-', ':']))
             || url.contains(|c: char| c.is_whitespace() || c.is_control());
-        let path = path.strip_suffix(".git").unwrap_or(path);
+        let path = path.trim_suffix(".git");
         (is_host && !is_odd).then_some(Self { ssh_port: is_ssh.then_some(port), host, path })
     }
 }

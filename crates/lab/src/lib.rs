@@ -47,11 +47,11 @@ use node::Unit;
 use state::{Id, State};
 
 /// How long to wait for another skep that works on the same lab.
-const LAB_LIMIT: Duration = Duration::from_secs(5 * 60);
+const LAB_LIMIT: Duration = Duration::from_mins(5);
 /// How long to wait for another skep that works on the network of any lab.
-const NETWORK_LIMIT: Duration = Duration::from_secs(2 * 60);
+const NETWORK_LIMIT: Duration = Duration::from_mins(2);
 /// How long a command in a node may take by default.
-const ENTER_LIMIT: Duration = Duration::from_secs(5 * 60);
+const ENTER_LIMIT: Duration = Duration::from_mins(5);
 
 /// The lab that [`up`] creates or completes.
 #[derive(Debug, Clone, Default)]

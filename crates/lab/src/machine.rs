@@ -26,7 +26,7 @@ use super::state::{remove_file, with_suffix, write_atomically};
 use super::{cgroup, lock, process};
 
 /// How long a machine may take until its sshd answers. On an idle computer, it takes a minute.
-pub(super) const BOOT_LIMIT: Duration = Duration::from_secs(15 * 60);
+pub(super) const BOOT_LIMIT: Duration = Duration::from_mins(15);
 /// Memory in MiB. It is enough for Docker and a few services.
 const MEMORY: &str = "1024";
 /// The kernel's name for the only network device. With `net.ifnames=0`, it does not depend on the slot.

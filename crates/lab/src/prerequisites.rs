@@ -9,7 +9,7 @@ use super::command::{checked, run, short, tool};
 use super::error::LabError;
 use super::{network, state};
 
-const INSTALL_LIMIT: Duration = Duration::from_secs(15 * 60);
+const INSTALL_LIMIT: Duration = Duration::from_mins(15);
 
 /// The programs that a lab runs, with their Debian packages.
 const PROGRAMS: [(&str, &str); 9] = [

@@ -16,10 +16,10 @@ use super::{machine::image, sources};
 /// The version of the customisation in `base.rs`. Increase it after a change, so that old trees are not used any more.
 const RECIPE_VERSION: u32 = 3;
 /// How long a build may take, even with a slow mirror and a slow disk.
-const BUILD_LIMIT: Duration = Duration::from_secs(20 * 60);
+const BUILD_LIMIT: Duration = Duration::from_mins(20);
 /// The same for another processor. Its packages are set up under emulation, which takes two minutes on two idle
 /// processors.
-const EMULATED_BUILD_LIMIT: Duration = Duration::from_secs(60 * 60);
+const EMULATED_BUILD_LIMIT: Duration = Duration::from_hours(1);
 
 /// Packages that a freshly flashed board has, and that skep needs.
 const BARE: [&str; 11] = [

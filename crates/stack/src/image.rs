@@ -35,7 +35,7 @@ impl Image {
             _ => (HUB, name),
         };
         let registry = if registry == "index.docker.io" { HUB } else { registry };
-        let path = if registry == HUB { path.strip_prefix("library/").unwrap_or(path) } else { path };
+        let path = if registry == HUB { path.trim_prefix("library/") } else { path };
         Self { registry: registry.to_owned(), path: path.to_owned(), tag, digest }
     }
 

@@ -25,7 +25,7 @@ pub(crate) const TIME_ZONE: &str = "skep.time-zone";
 /// The label with the longest time of a run.
 pub(crate) const TIME_LIMIT: &str = "skep.time-limit";
 const OFF: &str = "switched off by `replicas: 0`";
-const USUAL_LIMIT: Duration = Duration::from_secs(6 * 3600);
+const USUAL_LIMIT: Duration = Duration::from_hours(6);
 
 /// A job at one moment.
 pub struct Job<'a> {

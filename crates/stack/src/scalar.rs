@@ -84,7 +84,7 @@ fn whole(text: &str) -> Option<i64> {
     let digits = text.replace('_', "");
     let (sign, digits) = match digits.strip_prefix('-') {
         Some(digits) => (-1, digits.to_owned()),
-        None => (1, digits.strip_prefix('+').unwrap_or(&digits).to_owned()),
+        None => (1, digits.trim_prefix('+').to_owned()),
     };
     if !digits.starts_with(|c: char| c.is_ascii_digit()) {
         return None;

@@ -144,8 +144,8 @@ pub fn is_same(volume: &Volume, was: VolumeOptions<'_>) -> bool {
 /// The reason in what mount(8) said, without the path of the trial and the advice to read the kernel's log.
 pub(crate) fn reason(said: &str) -> String {
     let said = said.split(" dmesg(1)").next().unwrap_or_default().trim().trim_end_matches('.');
-    let said = said.strip_prefix("mount: ").unwrap_or(said);
-    let said = said.strip_prefix(POINT).unwrap_or(said).trim_start_matches(": ");
+    let said = said.trim_prefix("mount: ");
+    let said = said.trim_prefix(POINT).trim_start_matches(": ");
     // After "access denied", mount(8) tries it read-only, and reports only that.
     if said.starts_with("cannot mount ") && said.ends_with(" read-only") {
         return "permission denied".to_owned();

@@ -29,7 +29,7 @@ pub(super) fn duration_text(nanoseconds: i64) -> String {
 pub(super) fn duration(text: &str) -> Option<i64> {
     let (sign, mut rest) = match text.strip_prefix('-') {
         Some(rest) => (-1.0, rest),
-        None => (1.0, text.strip_prefix('+').unwrap_or(text)),
+        None => (1.0, text.trim_prefix('+')),
     };
     if rest == "0" {
         return Some(0);

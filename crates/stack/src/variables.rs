@@ -181,7 +181,7 @@ fn expand_within(text: &str, lookup: Lookup<'_>, faults: &mut Vec<VariableProble
             &after[end + 1..]
         } else {
             let end = after.find(char::is_whitespace).unwrap_or(after.len()).min(20);
-            let end = (0..=end).rev().find(|end| after.is_char_boundary(*end)).unwrap_or(0);
+            let end = after.floor_char_boundary(end);
             faults.push(VariableProblem::Invalid { written: from[..=end].to_owned() });
             ""
         };

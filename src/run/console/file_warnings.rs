@@ -14,7 +14,7 @@ pub(crate) fn wait_for_plan(common: &Common) -> bool {
 /// The diagnostic must know its file and line.
 pub(crate) fn finding(Diagnostic { file, line, message, help, .. }: &Diagnostic) -> Finding {
     let here = std::env::current_dir().unwrap_or_default();
-    let file = file.strip_prefix(here).unwrap_or(file).display();
+    let file = file.trim_prefix(here).display();
     let place = if *line == 0 { file.to_string() } else { format!("{file}:{line}") };
     Finding::of_subject(&place, message, help.as_deref().unwrap_or_default())
 }

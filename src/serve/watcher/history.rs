@@ -15,7 +15,7 @@ use crate::serve::STATE;
 
 const VERSION: u32 = 1;
 /// Memory cards wear out.
-const BETWEEN_WRITES: Duration = Duration::from_secs(30 * 60);
+const BETWEEN_WRITES: Duration = Duration::from_mins(30);
 
 #[derive(Serialize, Deserialize)]
 struct Stored {

@@ -136,7 +136,7 @@ fn modules_have_one_style_of_files() {
 fn fields(tokens: TokenStream, found: &mut Vec<String>) {
     let is_field = |token: &TokenTree| {
         let text = token.to_string();
-        let name = text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or_default();
+        let name = text.strip_circumfix('"', '"').unwrap_or_default();
         let name = name.trim_start_matches('/');
         name.starts_with(|first: char| first.is_ascii_uppercase())
             && name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '/')

@@ -44,11 +44,6 @@ impl fmt::Display for Broken {
     }
 }
 
-/// Each item with the next one.
-pub(crate) fn neighbours<T>(items: &[T]) -> impl Iterator<Item = [&T; 2]> {
-    items.windows(2).map(|pair| [&pair[0], &pair[1]])
-}
-
 /// What a green status of these hosts must not hide.
 pub(crate) fn against_green(view: &View, hosts: &[String]) -> Option<Broken> {
     let Some(swarm) = &view.swarm else {
@@ -68,7 +63,7 @@ pub(crate) fn against_green(view: &View, hosts: &[String]) -> Option<Broken> {
 pub(crate) fn second_swarm(view: &View, hosts: &[String]) -> Option<Broken> {
     let swarm = |host: &String| Some((host.clone(), view.hosts.get(host)?.identity.clone()?.swarm));
     let swarms = Vec::from_iter(hosts.iter().filter_map(swarm));
-    let [one, other] = neighbours(&swarms).find(|[one, other]| one.1 != other.1)?;
+    let [one, other] = swarms.array_windows().find(|[one, other]| one.1 != other.1)?;
     Some(Rule::Swarm.broken(format!("{} and {} are in different swarms", one.0, other.0)))
 }
 

@@ -6,7 +6,7 @@ use std::time::Instant;
 use super::home::Home;
 use super::unfinished::FAILING;
 use crate::common::checker::view::{Container, Member, Service, View};
-use crate::common::checker::{Broken, Rule, neighbours};
+use crate::common::checker::{Broken, Rule};
 use crate::support::lasting;
 
 const DAEMONS: [&str; 4] = ["dockerd", "containerd", "keepalived", "skep"];
@@ -52,7 +52,7 @@ impl Home<'_> {
         let mut tasks =
             Vec::from_iter(view.containers().filter(|(_, it)| view.wants(it)).filter_map(with_address));
         tasks.dedup_by_key(|(host, ..)| host.clone());
-        let [(from, ..), (to, ..)] = neighbours(&tasks).find(|[(host, id, _), (.., address)]| {
+        let [(from, ..), (to, ..)] = tasks.array_windows().find(|[(host, id, _), (.., address)]| {
             !self.machines.try_on(host, &format!("docker exec {id} ping -c1 -W2 {address}"))
         })?;
         Some(format!("a task on {from} does not reach one on {to}"))

@@ -26,7 +26,7 @@ fn names(life: &Life) -> Vec<&'static str> {
 }
 
 fn pairs(names: &[&'static str]) -> BTreeSet<[&'static str; 2]> {
-    names.windows(2).map(|pair| [pair[0], pair[1]]).collect()
+    names.array_windows().copied().collect()
 }
 
 fn append(seed: u64, names: &[&str]) {

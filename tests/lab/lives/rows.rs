@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use super::home::Home;
 use super::machines::Fault;
+use crate::common::checker::Rule;
 use crate::common::checker::view::{Container, View};
-use crate::common::checker::{Rule, neighbours};
 use crate::support::{Run, sh};
 
 /// A volume or a folder, and what it must have.
@@ -65,13 +65,13 @@ impl Home<'_> {
     pub(super) fn check_writers(&mut self, view: &View) {
         let shared = |store: &Store| {
             let writers = store.writers(view);
-            let [(host, one), (_, other)] = neighbours(&writers).find(|[one, other]| one.0 == other.0)?;
+            let [(host, one), (_, other)] = writers.array_windows().find(|[one, other]| one.0 == other.0)?;
             Some(format!("{} and {} both write to {} on {host}", one.service, other.service, store.name))
         };
         self.report(self.stores.iter().find_map(shared).map(|what| Rule::Data.broken(what)));
     }
 
-    /// Call this before a fault.
+    /// Call this before a fault, and when a plan has warned that the tasks of a node may move.
     pub(super) fn let_untied_stray(&mut self) {
         for store in &mut self.stores {
             let specs = self.last_services.iter().map(|service| &service.spec["TaskTemplate"]);
@@ -111,6 +111,16 @@ impl Home<'_> {
             let is_named = |line: &&str| line.contains(store.name) || line.contains("volumes");
             store.is_restored |= !command.starts_with("volume move") && restores.iter().any(is_named);
             store.is_chosen |= store.has_rivals && is_choice;
+        }
+    }
+
+    /// If a plan has warned that a demoted leader may be marked as down, waits until that can no longer happen.
+    pub(super) fn outlast_demoted_leader(&mut self, run: &Run) {
+        /// Three heartbeats with their jitter, and some time for the next one to fail.
+        const SILENCE: Duration = Duration::from_secs(25);
+        if run.stdout.contains("is the leader: after its demotion") {
+            self.let_untied_stray();
+            thread::sleep(SILENCE);
         }
     }
 

@@ -125,7 +125,7 @@ pub(in crate::facts) fn flags(words: &[String]) -> Vec<String> {
     while let Some(word) = words.next() {
         let (name, value) = match (word.strip_prefix("-H"), word.split_once('=')) {
             (Some(""), _) => ("--host", None),
-            (Some(value), _) => ("--host", Some(value.strip_prefix('=').unwrap_or(value))),
+            (Some(value), _) => ("--host", Some(value.trim_prefix('='))),
             (None, Some((name, value))) => (name, Some(value)),
             (None, None) => (word, None),
         };

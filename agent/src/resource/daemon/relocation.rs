@@ -37,7 +37,7 @@ const IGNORE: &[&str] = &["lost+found", OLD, UNFINISHED];
 const STRAY: &str = "network";
 
 /// How long one command may work on the data. Cards are slow, and volumes can be large.
-const TIME_LIMIT: Duration = Duration::from_secs(12 * 3600);
+const TIME_LIMIT: Duration = Duration::from_hours(12);
 
 impl Relocation {
     /// The move that the change of options needs. `data` is where the engine's data are now. If the new options name no

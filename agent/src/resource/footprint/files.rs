@@ -119,7 +119,7 @@ fn matching(pattern: &Path, host: &Host) -> Result<Vec<PathBuf>, Fault> {
 }
 
 fn plugin_program(unit: &Path, host: &Host) -> Option<PathBuf> {
-    let plugin = service_of(unit)?.strip_prefix("skep-plugin-")?.strip_suffix(".service")?;
+    let plugin = service_of(unit)?.strip_circumfix("skep-plugin-", ".service")?;
     let program = Path::new(PROGRAMS).join(plugin);
     host.path(&program).is_file().then_some(program)
 }

@@ -63,7 +63,7 @@ impl NetworkFile {
         let mut file = Self::default();
         let mut section = "";
         for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
-            if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+            if let Some(name) = line.strip_circumfix('[', ']') {
                 section = name;
                 file.matches |= name == "Match";
             }
@@ -104,7 +104,7 @@ impl NetworkFile {
 /// Whether a value fits one of the patterns. `!` before the first one inverts the result.
 fn fits(patterns: &[String], value: &str) -> bool {
     let is_inverted = patterns.first().is_some_and(|first| first.starts_with('!'));
-    let mut patterns = patterns.iter().map(|pattern| pattern.strip_prefix('!').unwrap_or(pattern));
+    let mut patterns = patterns.iter().map(|pattern| pattern.trim_prefix('!'));
     patterns.any(|pattern| fits_pattern(pattern.as_bytes(), value.as_bytes())) != is_inverted
 }
 

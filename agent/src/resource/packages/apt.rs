@@ -19,7 +19,7 @@ use crate::resource::Progress;
 const UPDATE: Duration = Duration::from_secs(600);
 
 /// How long an installation may take: boards with slow cards need minutes.
-const INSTALL: Duration = Duration::from_secs(45 * 60);
+const INSTALL: Duration = Duration::from_mins(45);
 
 /// How many seconds apt waits for a silent server, and how often it tries again. With apt's defaults, a dead server
 /// costs minutes. The host's own configuration has priority.
@@ -27,7 +27,7 @@ const LIMITS: [(&str, &str); 3] =
     [("Acquire::http::Timeout", "15"), ("Acquire::https::Timeout", "15"), ("Acquire::Retries", "1")];
 
 /// How old the package lists may be.
-const FRESH: Duration = Duration::from_secs(24 * 3600);
+const FRESH: Duration = Duration::from_hours(24);
 
 /// Keep configuration files that the administrator changed, use the package's default for all others, and ask nothing.
 const OPTIONS: &[&str] = &[

@@ -67,7 +67,7 @@ fn listed<'a>(options: &'a Options, place: &'static str) -> Vec<(&'a str, &'stat
 
 /// Whether only programs on the host itself can connect to this address.
 fn is_local(host: &str) -> bool {
-    let address = host.strip_prefix("tcp://").unwrap_or(host);
+    let address = host.trim_prefix("tcp://");
     let name = address.rsplit_once(':').map_or(address, |(name, _)| name);
     let ip = name.trim_matches(['[', ']']).parse::<IpAddr>();
     name == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())

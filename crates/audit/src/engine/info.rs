@@ -108,7 +108,7 @@ pub(crate) const WARNINGS: Check = Check {
 fn warnings(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Some(running) = subject.host.engine() else { return Vec::new() };
     let all = running.settings.warnings.iter().map(|warning| warning.trim());
-    let plain = all.map(|warning| warning.strip_prefix("WARNING:").unwrap_or(warning).trim());
+    let plain = all.map(|warning| warning.trim_prefix("WARNING:").trim());
     let plain = plain.filter(|warning| !warning.is_empty() && !warning.contains("API is accessible"));
     let (networks, limits): (Vec<_>, Vec<_>) = plain.partition(|warning| is_about_networks(warning));
     let note = Finding::note(format!("the engine reports: {}", brief(&limits)));

@@ -116,7 +116,7 @@ fn is_setting(line: &str) -> bool {
         return false;
     };
     let named = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-    let digits = value.strip_prefix('-').unwrap_or(value);
+    let digits = value.trim_prefix('-');
     let number = match digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
         Some(hex) => !hex.is_empty() && hex.bytes().all(|byte| byte.is_ascii_hexdigit()),
         None => !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit()),

@@ -84,7 +84,7 @@ impl Server {
         if target == "/v2/" {
             return Response::new(text(String::new()));
         }
-        let path = target.strip_prefix("/v2").unwrap_or(target).strip_prefix('/');
+        let path = target.trim_prefix("/v2").strip_prefix('/');
         let Some(path) = path.and_then(|path| path.strip_prefix(&self.secret)?.strip_prefix('/')) else {
             return refusal(&Miss::unknown());
         };
@@ -128,7 +128,7 @@ impl Server {
 /// From which byte on a client wants a file. With `If-Range`, it gets the whole file: its part may be of an older one.
 fn wanted_from(headers: &HeaderMap) -> Option<u64> {
     let range = headers.get(header::RANGE).filter(|_| !headers.contains_key(header::IF_RANGE))?;
-    range.to_str().ok()?.strip_prefix("bytes=")?.strip_suffix('-')?.parse().ok()
+    range.to_str().ok()?.strip_circumfix("bytes=", '-')?.parse().ok()
 }
 
 /// apt prints the status line, and an engine the message in the body.

@@ -12,7 +12,7 @@ use super::failure::SessionError;
 use super::session::HostSession;
 
 /// How long the step that a run left behind may take, such as an installation on a board with a slow card.
-const FINISHING: Duration = Duration::from_secs(45 * 60);
+const FINISHING: Duration = Duration::from_mins(45);
 
 /// The pause between two checks whether that step has ended.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -129,7 +129,7 @@ fn host(line: &str) -> Option<Part> {
 }
 
 fn capabilities(list: &Value) -> Part {
-    Part::list(words(list).map(|name| Part::text(name.strip_prefix("CAP_").unwrap_or(name))))
+    Part::list(words(list).map(|name| Part::text(name.trim_prefix("CAP_"))))
 }
 
 fn limit(limit: &Value) -> (&str, Part) {

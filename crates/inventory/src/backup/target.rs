@@ -132,7 +132,7 @@ fn sftp(text: &str) -> Option<BackupTarget> {
         }
     };
     let (user, host) = login.rsplit_once('@').unwrap_or(("root", login));
-    let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+    let is_host = match host.strip_circumfix('[', ']') {
         Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
         None => is_name(host),
     };

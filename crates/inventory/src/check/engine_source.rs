@@ -108,7 +108,7 @@ impl Checker<'_> {
     /// GnuPG prints fingerprints in groups of four digits. The user may copy them like this.
     fn key_fingerprint(&mut self, text: &Spot<String>) -> Option<String> {
         let digits = text.replace(char::is_whitespace, "").to_ascii_uppercase();
-        let digits = digits.strip_prefix("0X").unwrap_or(&digits).to_owned();
+        let digits = digits.trim_prefix("0X").to_owned();
         if digits.len() == 40 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Some(digits);
         }

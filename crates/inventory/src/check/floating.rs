@@ -64,7 +64,7 @@ impl Checker<'_> {
             (Some(port), None) if port.value > 0 => return Some(Probe::Port(port.value)),
             (Some(port), None) => self.error(port, "0 is not a port", "use 1 to 65535"),
             (None, Some(dns)) => {
-                let plain = dns.strip_suffix('.').unwrap_or(dns);
+                let plain = dns.trim_suffix('.');
                 if plain.len() <= 253 && plain.split('.').all(|part| is_word(part, "-_") && part.len() <= 63)
                 {
                     return Some(Probe::Dns(plain.to_ascii_lowercase()));

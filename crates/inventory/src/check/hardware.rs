@@ -34,7 +34,7 @@ impl Checker<'_> {
                 self.refuse(written, "names no disk", format!("add `id:`; {LIST}"));
                 continue;
             };
-            let name = id.strip_prefix("/dev/").unwrap_or(id);
+            let name = id.trim_prefix("/dev/");
             if id.is_empty()
                 || id.contains(char::is_control)
                 || id.contains("..")

@@ -165,7 +165,7 @@ fn without(text: &str, outline: &Outline, place: usize) -> Option<String> {
     Some(match after {
         _ if !outline.flow || is_alone => without_lines(text, entry),
         Some(after) => format!("{start}{after}"),
-        None => format!("{}{rest}", start.strip_suffix(", ").unwrap_or(start)),
+        None => format!("{}{rest}", start.trim_suffix(", ")),
     })
 }
 

@@ -16,7 +16,7 @@ fn check(marked: &str) {
     let lines = || marked.split_inclusive('\n');
     let old: String =
         lines().filter(|line| !line.starts_with('+')).map(|line| line.replace("~", "")).collect();
-    let new: String = lines().map(|line| line.strip_prefix('+').unwrap_or(line).replace("~", ",")).collect();
+    let new: String = lines().map(|line| line.trim_prefix('+').replace("~", ",")).collect();
     assert_eq!(add(&old, &node("n4", "10.0.0.4")).unwrap_or_else(|error| panic!("{old}\n{error}")), new);
     // Without the node, the file is as before, except for a comma and empty lines.
     let path = Path::new("cluster.yml");

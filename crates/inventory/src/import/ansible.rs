@@ -199,7 +199,7 @@ impl HostReader<'_> {
     fn is_reached_by_ssh(&mut self) -> bool {
         let name = self.host.name().clone();
         if let Some(connection) = self.word(CONNECTION) {
-            let short = connection.value.strip_prefix("ansible.builtin.").unwrap_or(&connection.value);
+            let short = connection.value.trim_prefix("ansible.builtin.");
             if !SSH_CONNECTIONS.contains(&short) {
                 let message =
                     format!("`{}` is left out: Ansible uses `{}` for it", name.shown(), connection.shown());

@@ -65,7 +65,7 @@ fn of_first_line(line: &str) -> Option<Sign> {
 /// Whether the line is `[group]` or `[group:vars]`, and not a list of YAML or JSON.
 fn is_header(line: &str) -> bool {
     let bare = line.split('#').next().unwrap_or_default().trim_end();
-    let inside = bare.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let inside = bare.strip_circumfix('[', ']');
     inside.is_some_and(|name| !name.is_empty() && !name.contains([',', '"', '\'', '{', ' ']))
 }
 

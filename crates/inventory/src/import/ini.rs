@@ -133,7 +133,7 @@ pub(super) fn add_hosts(
 }
 
 fn bracketed_address(name: &str) -> Option<&str> {
-    let inside = name.strip_prefix('[')?.strip_suffix(']')?;
+    let inside = name.strip_circumfix('[', ']')?;
     inside.parse::<std::net::Ipv6Addr>().is_ok().then_some(inside)
 }
 
@@ -165,7 +165,7 @@ fn colons_are_in_brackets(name: &str) -> bool {
 /// Reads `[group]`, `[group:children]` or `[group:vars]`. A comment may follow. None if the line is not a header.
 fn header(line: &Word) -> Result<Option<(Word, IniSection)>, Diagnostic> {
     let bare = without_comment(line);
-    let Some(inside) = bare.value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) else {
+    let Some(inside) = bare.value.strip_circumfix('[', ']') else {
         return Ok(None);
     };
     // `[fd00::1]` or `[a:c]` could be a host, but Ansible also reads it as a wrong header.

@@ -43,8 +43,8 @@ fn named(name: &str, host: &ResolvedHost<'_>, depth: usize) -> Option<String> {
 
 /// The environment variable that `{{ lookup('env', 'NAME') }}` names.
 pub(super) fn environment(text: &str) -> Option<String> {
-    let inside = text.trim().strip_prefix("{{")?.strip_suffix("}}")?.trim();
-    let call = inside.strip_prefix("lookup")?.trim_start().strip_prefix('(')?.strip_suffix(')')?;
+    let inside = text.trim().strip_circumfix("{{", "}}")?.trim();
+    let call = inside.strip_prefix("lookup")?.trim_start().strip_circumfix('(', ')')?;
     let (what, name) = call.split_once(',')?;
     let bare = |text: &str| text.trim().trim_matches(['"', '\'']).to_owned();
     let name = bare(name);

@@ -221,7 +221,7 @@ fn read_scheme(text: &str) -> Option<(Option<Service>, &str)> {
 /// None unless this is a host with or without a port.
 fn host_of(server: &str) -> Option<&str> {
     let (host, port) = server.rsplit_once(':').filter(|_| !server.ends_with(']')).unwrap_or((server, "1"));
-    let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+    let is_host = match host.strip_circumfix('[', ']') {
         Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
         None => !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c)),
     };

@@ -10,7 +10,6 @@ use std::ops::Range;
 use super::guesses::guesses;
 use super::rewrite::{Rewrite, line_at};
 use crate::Diagnostic;
-use crate::diagnostic::floor;
 
 /// The most corrections to try for one error. Each costs as much as reading the file.
 const TRIES: usize = 40;
@@ -52,7 +51,7 @@ fn correction(
     failure: &dyn Fn(&str) -> Option<usize>,
     budget: &Cell<usize>,
 ) -> Option<Slip> {
-    let at = floor(text, at);
+    let at = text.floor_char_boundary(at);
     let helps = |slip: &Slip| {
         // A short text costs more than its bytes.
         let Some(left) = budget.get().checked_sub(text.len().max(BUDGET / 400)) else { return false };

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, StrInput, Tag};
 
 use super::{Mark, Pair, Value, Yaml};
-use crate::diagnostic::{Diagnostic, Located, Location, floor};
+use crate::diagnostic::{Diagnostic, Located, Location};
 
 /// The maximum number of values in a file. Values that aliases repeat count each time.
 const MAX_VALUES: usize = 500_000;
@@ -189,7 +189,7 @@ impl<'t> YamlReader<'t> {
     }
 
     fn unreadable(&self, error: &ScanError) -> Diagnostic {
-        let at = floor(self.text, error.marker().byte_offset().unwrap_or(self.text.len()));
+        let at = self.text.floor_char_boundary(error.marker().byte_offset().unwrap_or(self.text.len()));
         let line = self.text[..at].rsplit('\n').next().unwrap_or_default();
         let whole = self.text[at - line.len()..].lines().next().unwrap_or_default();
         let help = match () {

@@ -13,7 +13,7 @@ pub(crate) fn scalar(text: &str) -> String {
     let number = text.starts_with(|c: char| c.is_ascii_digit() || c == '.' || c == '-')
         && text.matches('.').count() != 3;
     // `~` alone means null, but `~/` begins a path.
-    let path = text.strip_prefix("~/").unwrap_or(text);
+    let path = text.trim_prefix("~/");
     let plain = (text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '/')
         || path.len() < text.len())
         && path.chars().all(safe)

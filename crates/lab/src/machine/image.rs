@@ -24,7 +24,7 @@ const DISK: u32 = 12 << 10;
 /// The free space before the only partition, in MiB. One MiB is usual.
 const GAP: u32 = 1;
 const SECTORS_PER_MIB: u32 = 2048;
-const LIMIT: Duration = Duration::from_secs(10 * 60);
+const LIMIT: Duration = Duration::from_mins(10);
 
 /// The shared disk of the image in this folder.
 pub(super) fn disk(image: &Path) -> PathBuf {

@@ -171,7 +171,7 @@ impl Files {
         let end = line.find([' ', '\t', '=']).unwrap_or(line.len());
         let name = line[..end].to_ascii_lowercase();
         let value = line[end..].trim_start();
-        let value = value.strip_prefix('=').unwrap_or(value).trim_start();
+        let value = value.trim_prefix('=').trim_start();
         let words = split_value(value);
         Ok(match name.as_str() {
             "match" => return Err("it has a `Match`".to_owned()),
@@ -293,7 +293,7 @@ fn option(name: String, word: &str) -> Option<Item> {
 
 /// Whether `word` is a path from the root or from the user's home.
 fn is_plain_path(word: &str) -> bool {
-    let path = word.strip_prefix('~').unwrap_or(word);
+    let path = word.trim_prefix('~');
     path.starts_with('/') && !path.contains(['~', '%', '*', '?'])
 }
 

@@ -224,7 +224,7 @@ fn pkcs8_scheme(pem: &str) -> Result<(), String> {
     const PBES2: [u8; 11] = [0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x05, 0x0d];
     let der = pem_body(pem).ok_or("its body is not base64")?;
     let known = der.windows(PBES2.len()).any(|window| window == PBES2);
-    known.then_some(()).ok_or_else(|| "it is encrypted with an old scheme".into())
+    known.ok_or_else(|| "it is encrypted with an old scheme".into())
 }
 
 /// The decoded content between the BEGIN and END lines.

@@ -29,8 +29,7 @@ impl LegacyPem {
     /// # Errors
     /// What skep does not understand.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let label =
-            text.lines().find_map(|line| line.trim().strip_prefix("-----BEGIN ")?.strip_suffix("-----"));
+        let label = text.lines().find_map(|line| line.trim().strip_circumfix("-----BEGIN ", "-----"));
         let rsa = match label {
             Some("RSA PRIVATE KEY") => true,
             Some("EC PRIVATE KEY") => false,

@@ -169,7 +169,7 @@ impl LocalFiles {
     pub fn missing(&self, last: &Record) -> BTreeMap<PathBuf, PathBuf> {
         let here = |path: &PathBuf| {
             let (above, local) = path.ancestors().find_map(|above| Some((above, self.paths.get(above)?)))?;
-            (above != path).then(|| (local.join(path.strip_prefix(above).unwrap_or(path)), path.clone()))
+            (above != path).then(|| (local.join(path.trim_prefix(above)), path.clone()))
         };
         let unmarked = last.files.iter().filter(|(_, last)| !last.is_untracked && last.checkout.is_none());
         unmarked

@@ -118,7 +118,7 @@ pub(super) fn of(address: &Address, envelope: &Envelope<'_>) -> Request {
         Service::Slack => (address.url(), json!({"text": envelope.whole(3000, for_slack), "mrkdwn": false})),
         Service::Telegram => {
             let (folder, token) = folder.rsplit_once('/').unwrap_or_default();
-            let url = at(format!("{folder}/bot{}/sendMessage", token.strip_prefix("bot").unwrap_or(token)));
+            let url = at(format!("{folder}/bot{}/sendMessage", token.trim_prefix("bot")));
             (url, json!({"chat_id": decoded(last), "text": envelope.whole(4096, String::from)}))
         }
         Service::Matrix => {

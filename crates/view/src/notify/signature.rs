@@ -90,7 +90,7 @@ fn is_signed(secret: &str, proof: &Proof<'_>) -> bool {
     let key = Key::new(HMAC_SHA256, secret.as_bytes());
     let sent = SIGNATURES.into_iter().filter_map(|name| {
         let text = header(proof.headers, name).to_ascii_lowercase();
-        from_hex(text.strip_prefix("sha256=").unwrap_or(&text))
+        from_hex(text.trim_prefix("sha256="))
     });
     sent.into_iter()
         .any(|tag| [proof.body, proof.payload].iter().any(|text| hmac::verify(&key, text, &tag).is_ok()))

@@ -148,7 +148,7 @@ fn name_and_port(host: &str) -> (String, Option<u16>) {
     let split = host.rsplit_once(':').filter(|(name, _)| !name.contains(':') || name.ends_with(']'));
     let split = split.and_then(|(name, port)| Some((name, Some(port.parse().ok()?))));
     let (name, port) = split.unwrap_or((host, None));
-    let bare = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
+    let bare = name.strip_circumfix('[', ']').unwrap_or(name);
     (bare.parse().map_or_else(|_| name.to_ascii_lowercase(), |ip: Ipv6Addr| ip.to_string()), port)
 }
 

@@ -20,7 +20,7 @@ use crate::run::stack::newer_tags::{self, Versioned};
 use crate::run::stack::outdated;
 
 /// How often registries are asked for newer images.
-const IMAGES: Duration = Duration::from_secs(6 * 3600);
+const IMAGES: Duration = Duration::from_hours(6);
 
 /// Serves the page until the user stops the command. Port 0 is any free one.
 pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Failure> {

@@ -19,7 +19,7 @@ pub(crate) async fn notifier(inventory: &Inventory) -> Result<Notifier, Failure>
 pub(crate) fn require(inventory: &Inventory) -> Result<(), Failure> {
     let none = || Failure::usage("the inventory has neither `notify` nor `heartbeat`");
     let help = "add a line such as `notify: ntfy+https://ntfy.sh/YOUR-TOPIC`";
-    inventory.notify.is_set().then_some(()).ok_or_else(|| none().help(help))
+    inventory.notify.is_set().ok_or_else(|| none().help(help))
 }
 
 /// Returns whether all have arrived.

@@ -182,7 +182,7 @@ impl Host {
         let root = PathBuf::from(format!("/proc/{init}/root"));
         let routes = fs::read_to_string(format!("/proc/{init}/net/fib_trie")).ok()?;
         let lines = Vec::from_iter(routes.lines().map(str::trim));
-        let own = super::neighbours(&lines).filter(|[_, kind]| **kind == "/32 host LOCAL");
+        let own = lines.array_windows().filter(|[_, kind]| *kind == "/32 host LOCAL");
         let addresses = own.map(|[line, _]| line.trim_start_matches("|-- ").to_owned()).collect();
         let carrier = fs::read_to_string(root.join("sys/class/net/host0/carrier"));
         let has_link = !carrier.is_ok_and(|carrier| carrier.trim() == "0");

@@ -84,7 +84,7 @@ pub(super) fn namespaces(host: &Host) -> BTreeMap<PathBuf, Vec<u32>> {
 pub(super) fn container(cgroup: &str) -> Option<String> {
     cgroup
         .split(['/', '\n'])
-        .map(|part| part.strip_prefix("docker-").and_then(|part| part.strip_suffix(".scope")).unwrap_or(part))
+        .map(|part| part.strip_circumfix("docker-", ".scope").unwrap_or(part))
         .find(|word| is_id(word))
         .map(|id| id[..12].to_owned())
 }

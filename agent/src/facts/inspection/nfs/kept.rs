@@ -86,7 +86,7 @@ fn is_old(row: &Row, from: &Path, table: &[Row], points: &[PathBuf]) -> bool {
     }
     let now = covering(table, from);
     points.iter().any(|point| from.starts_with(point))
-        && !row.root.ends_with(from.strip_prefix("/").unwrap_or(from))
+        && !row.root.ends_with(from.trim_prefix("/"))
         && now.is_some_and(|now| now.device != row.device)
 }
 

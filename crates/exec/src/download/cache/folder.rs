@@ -13,7 +13,7 @@ use tempfile::{NamedTempFile, TempPath};
 
 use crate::download::content::Content;
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
 /// Files that were not used for this long are removed.
 const MOST_AGE: Duration = DAY.saturating_mul(30);
