@@ -205,6 +205,7 @@ impl<'m> Home<'m> {
         let lost = others::lost(&planted, &self.machines.view(), &run.stdout);
         self.report_of(command, lost);
         self.hear_of_data(command, &run);
+        self.outlast_demoted_leader(&run);
         self.judge(command, &run, (&before, &inventory), disturbance);
         if must_leave_nothing && run.code == 0 && disturbance.is_none() {
             let left = self.left_to_do("plan");

@@ -23,6 +23,14 @@ pub(super) fn lost_its_manager(view: &ClusterView<'_>, name: &NodeName) -> bool 
     })
 }
 
+/// A demoted leader has to find the next one. On engine 26.1, that sometimes took longer than the next leader waits.
+pub(super) fn demoted_leader(name: &NodeName, record: &SwarmNode) -> Option<Finding> {
+    let message = format!(
+        "{name} is the leader: after its demotion, Docker may mark it as down for a moment, and move its tasks"
+    );
+    record.leader.then(|| Finding::of(name, message, "check the services a minute later with `skep status`"))
+}
+
 impl<'a> Planner<'a> {
     /// Removes dead records of hosts that were reinstalled. This happens before the hosts join again, because the record
     /// of a dead manager raises the quorum.
@@ -84,6 +92,7 @@ impl<'a> Planner<'a> {
             self.add(&node.name, |planner| {
                 planner.managers.shift(Shift::loss(is_reachable(record)), "demote", &node.name)?;
                 planner.parity.lost = Some(node.name.clone());
+                planner.plan.warnings.extend(demoted_leader(&node.name, record));
                 Ok(SwarmAction::Demote { node_id: record.id.clone() })
             });
         }

@@ -8,7 +8,7 @@ use crate::cluster::membership::{is_manager, is_ready};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::{ClusterView, Finding, disk};
 use crate::plan::swarm::SwarmAction;
-use crate::plan::swarm::roles::lost_its_manager;
+use crate::plan::swarm::roles::{demoted_leader, lost_its_manager};
 use crate::plan::{Action, PhaseName, Plan, Step};
 
 /// Adds a promotion or a demotion to the plan in which `nodes` leave, if they leave an even number of managers. Refuses the
@@ -23,7 +23,7 @@ pub(super) fn keep_odd(view: &ClusterView<'_>, nodes: &[NodeName], plan: Plan) -
     let members =
         Vec::from_iter(staying.filter_map(|node| Some((node, view.membership().record(&node.name)?))));
     let mut steps = Vec::from_iter(plan.steps().map(|(_, step)| step.clone()));
-    let mut warning = None;
+    let mut warnings = Vec::new();
     if let Some((node, record)) = members.iter().find(|(node, record)| awaits_promotion(view, node, record)) {
         // A worker may need a leaving manager for its promotion.
         steps.insert(0, Step::swarm(&node.name, SwarmAction::Promote { node_id: record.id.clone() }));
@@ -32,7 +32,8 @@ pub(super) fn keep_odd(view: &ClusterView<'_>, nodes: &[NodeName], plan: Plan) -
         let leaders_step = steps.iter().position(|step| is_leaders_departure(view, step));
         let demotion = Step::swarm(&node.name, SwarmAction::Demote { node_id: record.id.clone() });
         steps.insert(leaders_step.unwrap_or(steps.len()), demotion);
-        warning = (node.role == Role::Manager).then(|| demoted_for_now(&node.name, after));
+        warnings.extend((node.role == Role::Manager).then(|| demoted_for_now(&node.name, after)));
+        warnings.extend(demoted_leader(&node.name, record));
     } else if after.reachable < before.reachable {
         let message =
             format!("the swarm would have {} managers: {}", after.total, even_managers(after.total));
@@ -43,7 +44,7 @@ pub(super) fn keep_odd(view: &ClusterView<'_>, nodes: &[NodeName], plan: Plan) -
         )]);
     }
     let mut plan = Plan::of(PhaseName::Swarm, steps);
-    plan.warn(warning);
+    plan.warn(warnings);
     plan
 }
 

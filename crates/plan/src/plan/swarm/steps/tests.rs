@@ -308,7 +308,7 @@ fn roles_change_with_promotions_first() {
     let expected =
         ["n5 join manager", "n1 promote id-n1", "n2 promote id-n2", "n4 demote id-n4", "n3 demote id-n3"];
     assert_eq!(short(&plan.steps), expected);
-    assert_findings("roles", &plan.warnings, &[]);
+    assert_findings("roles", &plan.warnings, &["n3 is the leader: after its demotion, Docker may mark it"]);
 }
 
 #[test]
