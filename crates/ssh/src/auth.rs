@@ -158,9 +158,7 @@ impl<'a> Authentication<'a> {
                 held
             }
             Err(error) => {
-                let attempt = Attempt::new(format!("agent at {}", socket.display()), error.to_string());
-                let remedy = Remedy::say("start the agent (`ssh-agent`), or unset SSH_AUTH_SOCK");
-                self.tried.push(attempt.remedy(remedy));
+                self.tried.push(Attempt::of_agent(socket, &error));
                 Vec::new()
             }
         }
@@ -187,6 +185,9 @@ impl<'a> Authentication<'a> {
                 Round::NeedsMore(used) => by_key &= credentials.remove(used).is_key(),
                 Round::Refused => break,
             }
+        }
+        if seen.sent_other_encoding() {
+            self.tried = vec![Attempt::of_unreadable_banner()];
         }
         let offered = self.allowed.iter().flat_map(|set| set.iter()).map(String::from).collect();
         let (tried, server_said, cut) = (self.tried, seen.server_said(), seen.cut());

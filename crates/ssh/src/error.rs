@@ -302,8 +302,14 @@ impl ConnectError {
             ConnectFailure::NoCommonAlgorithm { kind, .. } if kind == "host key" => {
                 "make an ed25519 key on the host: `ssh-keygen -A`, then restart its SSH server".into()
             }
-            ConnectFailure::NoCommonAlgorithm { .. } => {
-                "update the host's SSH server, or allow current algorithms in its sshd_config".into()
+            ConnectFailure::NoCommonAlgorithm { kind, .. } => {
+                let (name, option) = match kind.as_str() {
+                    "key exchange" => ("curve25519-sha256", "KexAlgorithms"),
+                    "cipher" => ("aes256-gcm@openssh.com", "Ciphers"),
+                    "message authentication" => ("hmac-sha2-256-etm@openssh.com", "MACs"),
+                    _ => return "allow connections without compression in the host's SSH server".into(),
+                };
+                format!("add `{name}` to `{option}` in the host's sshd_config, or update its SSH server")
             }
             ConnectFailure::Protocol(_) => format!("check whether OpenSSH can connect: `ssh -v {arguments}`"),
         }

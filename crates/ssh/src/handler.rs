@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use russh::client::{self, DisconnectReason};
+use russh::keys::ssh_encoding::Error::CharacterEncoding;
 use russh::keys::{PublicKey, PublicKeyOrCertificate};
 use skep_agent::host::locked;
 
@@ -21,6 +22,7 @@ struct Inner {
     banner: Option<String>,
     farewell: Option<String>,
     cut: bool,
+    sent_other_encoding: bool,
     password: Option<secrecy::SecretString>,
     ports: Ports,
 }
@@ -72,6 +74,11 @@ impl ConnectionState {
     /// Whether the connection broke off without a disconnect message from the server.
     pub(super) fn cut(&self) -> bool {
         self.lock().cut
+    }
+
+    /// Whether the connection ended because the server sent text that is not UTF-8.
+    pub(super) fn sent_other_encoding(&self) -> bool {
+        self.lock().sent_other_encoding
     }
 }
 
@@ -150,8 +157,11 @@ impl client::Handler for Watcher {
         let (farewell, result) = match reason {
             DisconnectReason::ReceivedDisconnect(info) => (printable(&info.message), Ok(())),
             DisconnectReason::Error(HandshakeError::Ssh(error)) => {
-                self.seen.lock().cut = true;
-                (error.to_string(), Err(HandshakeError::Ssh(error)))
+                let is_encoding = matches!(error, russh::Error::SshEncoding(CharacterEncoding));
+                let mut seen = self.seen.lock();
+                (seen.cut, seen.sent_other_encoding) = (true, is_encoding);
+                let farewell = if is_encoding { "text that is not UTF-8".into() } else { error.to_string() };
+                (farewell, Err(HandshakeError::Ssh(error)))
             }
             DisconnectReason::Error(refused) => (String::new(), Err(refused)),
         };

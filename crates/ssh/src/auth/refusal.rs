@@ -1,7 +1,9 @@
 //! Explains a refused login: each way that was tried, its result, and what to do about it.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use russh::keys::ssh_encoding::Error::CharacterEncoding;
 
 /// One way to log in that did not work.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +28,24 @@ pub enum Remedy {
 impl Attempt {
     pub(crate) fn new(what: impl Into<String>, result: impl Into<String>) -> Self {
         Self { what: what.into(), result: result.into(), remedy: None }
+    }
+
+    /// An agent that has not listed its keys.
+    pub(super) fn of_agent(socket: &Path, error: &russh::keys::Error) -> Self {
+        let (result, remedy) = match error {
+            russh::keys::Error::SshEncoding(CharacterEncoding) => (
+                "the comment of one of its keys is not UTF-8".to_owned(),
+                "find that key with `ssh-add -l`, change its comment with `ssh-keygen -c -f KEY`, and add it again",
+            ),
+            other => (other.to_string(), "start the agent (`ssh-agent`), or unset SSH_AUTH_SOCK"),
+        };
+        Self::new(format!("agent at {}", socket.display()), result).remedy(Remedy::say(remedy))
+    }
+
+    /// russh ends the connection before any key or password is judged.
+    pub(super) fn of_unreadable_banner() -> Self {
+        let remedy = "convert the file that `Banner` names in the host's sshd_config to UTF-8";
+        Self::new("reading its banner", "failed").remedy(Remedy::say(remedy))
     }
 
     /// The same refusal with this advice.

@@ -89,6 +89,13 @@ impl KeyFile {
                     Algorithm::SkEd25519 | Algorithm::SkEcdsaSha2NistP256 => {
                         Self::needs_agent(Some(public), "belongs to a security key")
                     }
+                    _ if key.cipher() == ssh_key::Cipher::TdesCbc => {
+                        let why = format!(
+                            "is encrypted with 3DES (`ssh-keygen -p -f {}` converts it)",
+                            path.display()
+                        );
+                        Self::needs_agent(Some(public), &why)
+                    }
                     _ => Self::locked(path, Some(public), text, Format::OpenSsh),
                 };
             }

@@ -179,7 +179,11 @@ fn what_only_an_agent_can_sign_with_is_told() {
     std::fs::rename(path("gone"), path("elsewhere")).unwrap();
     std::fs::copy(path("gone.pub"), path("public")).unwrap();
     std::fs::write(path("sk"), include_str!("../../../../tests/fixtures/ssh/id_ed25519_sk")).unwrap();
+    let mut keygen = Command::new("ssh-keygen");
+    keygen.args(["-q", "-t", "ed25519", "-N", "secret", "-Z", "3des-cbc", "-f"]).arg(path("des"));
+    assert!(keygen.status().unwrap().success());
     for (name, expected) in [
+        ("des", "is encrypted with 3DES"),
         ("short", "is an RSA key of 1024 bits"),
         ("gone", "has only its public key here"),
         ("public", "is a public key only"),

@@ -30,15 +30,20 @@ async fn one_safe_algorithm_in_common_is_enough() {
 }
 
 #[tokio::test]
-async fn weak_algorithms_are_refused() {
+async fn weak_algorithms_are_refused_and_the_advice_ends_that() {
     let Some(mut server) = Sshd::start() else { return };
-    for only in [
-        "KexAlgorithms diffie-hellman-group14-sha1",
-        "Ciphers aes256-cbc",
-        "Ciphers aes128-ctr\nMACs hmac-sha1",
+    for (only, option) in [
+        ("KexAlgorithms diffie-hellman-group14-sha1", "KexAlgorithms"),
+        ("Ciphers aes256-cbc", "Ciphers"),
+        ("Ciphers aes128-ctr\nMACs hmac-sha1", "MACs"),
     ] {
         server.restart_with(&format!("{only}\n"));
         let error = refusal(&target(&server), &trusting()).await;
         assert!(matches!(*error.cause, ConnectFailure::NoCommonAlgorithm { .. }), "{only}: {error}");
+        let help = error.help();
+        let named = Vec::from_iter(help.split('`').skip(1).step_by(2));
+        assert_eq!(named[1], option, "{help}");
+        server.restart_with(&format!("{only},{}\n", named[0]));
+        connect(&target(&server), &trusting()).await.expect("a session").close().await;
     }
 }

@@ -339,3 +339,15 @@ async fn an_answer_that_comes_too_late_is_told() {
     let expected = "the server closed the connection after it had asked `Verification code:`";
     assert!(error.contains(expected) && error.contains("`--forks 1`"), "{error}");
 }
+
+#[tokio::test]
+async fn a_banner_in_another_encoding_gets_the_blame_and_not_the_key() {
+    let Some(mut server) = Sshd::start() else { return };
+    let banner = server.path("banner");
+    std::fs::write(&banner, b"K\xfcche\n").unwrap();
+    server.restart_with(&format!("Banner {}\n", banner.display()));
+    let help = refusal(&target(&server), &trusting()).await.help();
+    assert_eq!(help, "convert the file that `Banner` names in the host's sshd_config to UTF-8");
+    std::fs::write(&banner, "Küche\n").unwrap();
+    connect(&target(&server), &trusting()).await.expect("a session");
+}
