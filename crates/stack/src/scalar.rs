@@ -105,7 +105,8 @@ fn float(text: &str) -> Option<f64> {
     let looks = unsigned.starts_with(|c: char| c.is_ascii_digit() || c == '.')
         && unsigned.chars().any(|c| c.is_ascii_digit())
         && unsigned.chars().all(|c| c.is_ascii_digit() || ".eE+-".contains(c));
-    looks.then(|| text.parse().ok()).flatten()
+    // What is too large for a number stays text, such as the commit `12e4567`.
+    text.parse().ok().filter(|number: &f64| looks && number.is_finite())
 }
 
 /// The shortest text for a number, as Go writes it: with an exponent from 1e21 on, and below 0.0001.
@@ -148,6 +149,7 @@ mod tests {
             ("1.0", "1"),
             ("1e3", "1000"),
             ("1e21", "1e+21"),
+            ("12e4567", "12e4567"),
             ("0.00001", "1e-05"),
             ("1.2.3", "1.2.3"),
             ("12h", "12h"),
