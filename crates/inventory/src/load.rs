@@ -11,7 +11,7 @@ use super::diagnostic::{Diagnostic, Diagnostics};
 use super::file::File;
 use super::model::Inventory;
 use super::parse::{MAX_BYTES, parse};
-use super::typing::{bare_keys, lookalikes};
+use super::typing::{bare_keys, ignored_tags, lookalikes};
 
 /// The inventory that skep reads if the user names none.
 pub const DEFAULT_PATH: &str = "inventory/cluster.yml";
@@ -134,7 +134,7 @@ pub fn read(path: &Path, text: &str, surroundings: &Surroundings) -> Result<Load
     }
     let file = parse(text).map_err(|problem| diagnostics(vec![problem]))?;
     let (inventory, mut problems) = check(&file, path, surroundings);
-    problems.extend(copied.into_iter().chain(bare_keys(text)));
+    problems.extend(copied.into_iter().chain(bare_keys(text)).chain(ignored_tags(text)));
     if problems.iter().any(Diagnostic::is_error) {
         return Err(diagnostics(problems));
     }

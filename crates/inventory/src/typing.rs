@@ -6,8 +6,10 @@ mod guesses;
 mod lookalikes;
 mod rewrite;
 mod slips;
+mod tags;
 
 pub(super) use bare_keys::bare_keys;
 pub(super) use characters::{is_lookalike, is_unseen};
 pub(super) use lookalikes::lookalikes;
 pub(super) use slips::slip;
+pub(super) use tags::ignored_tags;

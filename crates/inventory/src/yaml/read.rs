@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, StrInput, Tag};
+use serde_saphyr::granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError, StrInput, Tag};
 
 use super::{Mark, Pair, Value, Yaml};
 use crate::diagnostic::{Diagnostic, Located, Location};
@@ -196,11 +196,25 @@ impl<'t> YamlReader<'t> {
             () if line.contains('\t') => "indent with spaces, not with tabs",
             () if whole.contains('\u{a0}') => NO_BREAK_SPACE,
             () if self.text.contains("```") => "remove the lines with ```, which are Markdown",
-            () => SYNTAX,
+            () => missing_quotes(error.kind()).unwrap_or(SYNTAX),
         };
         let place = Location { file: self.file, span: at..at + 1 };
         Diagnostic::error(&place, format!("this is not YAML that skep can read: {}", error.info()), help)
     }
+}
+
+/// The fix for errors that come from a value without the right quotes.
+fn missing_quotes(kind: &ErrorKind) -> Option<&'static str> {
+    Some(match kind {
+        ErrorKind::PlainScalarStartsWithDashFlowIndicator => "put the dash in quotes: `\"-\"`",
+        ErrorKind::UnknownQuotedScalarEscape => "use single quotes: in double quotes, `\\` begins an escape",
+        ErrorKind::UnexpectedCharacter { character: '@' | '`' | '%', .. } => "put the value in quotes",
+        ErrorKind::MappingValueNotAllowed => {
+            "put a value that contains `: ` in quotes, or indent this key like the others"
+        }
+        ErrorKind::CommentNotSeparated => "put a space before the `#`",
+        _ => return None,
+    })
 }
 
 /// The error for a key that its mapping has already.

@@ -97,6 +97,21 @@ fn imported_trees_keep_text_and_order() {
 }
 
 #[test]
+fn missing_quotes_are_named() {
+    for (text, help) in [
+        ("command: [tar, -cf, -, /data]", "put the dash in quotes"),
+        ("command: [wget, -O, -]", "put the dash in quotes"),
+        ("command: \"grep \\d\"", "use single quotes"),
+        ("schedule: @daily", "put the value in quotes"),
+        ("command: echo a: b", "put a value that contains `: ` in quotes"),
+        ("command: \"a\"# b", "put a space before"),
+    ] {
+        let error = format!("{:?}", read(text).expect_err(text));
+        assert!(error.contains(help), "{text}: {error}");
+    }
+}
+
+#[test]
 fn several_documents_and_none() {
     assert_eq!(imported("a: 1\n---\nb: 2\n").expect("YAML").len(), 2);
     assert_eq!(imported("# only this\n").expect("YAML"), [Yaml::default()]);
