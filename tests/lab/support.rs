@@ -398,6 +398,8 @@ fn skep(inventory: &Path, state: &Path) -> Command {
     let mut command = Command::new(controller());
     command.arg("--inventory").arg(inventory).env("XDG_STATE_HOME", state);
     command.env("XDG_CACHE_HOME", state.with_file_name("cache"));
+    // In another locale, skep prints `->` for `→`.
+    command.env("LC_ALL", "C.UTF-8");
     command
 }
 

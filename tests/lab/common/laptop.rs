@@ -194,7 +194,9 @@ impl<'a> Laptop<'a> {
         fs::write(self.bench.file("typed"), limited).expect("it is written");
         self.bench.copy(&self.bench.file("typed"), NODE, "/run/typed");
         let mut ssh = Command::new(&words[0]);
-        ssh.arg("-tt").args(&words[1..]).arg("cd ~pi; TERM=xterm runuser -u pi -- sh /run/typed");
+        ssh.arg("-tt")
+            .args(&words[1..])
+            .arg("cd ~pi; TERM=xterm LC_ALL=C.UTF-8 runuser -u pi -- sh /run/typed");
         let mut ssh =
             ssh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("ssh runs");
         let (mut keyboard, mut screen) =
