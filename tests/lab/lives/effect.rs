@@ -3,6 +3,8 @@
 use std::fs;
 use std::time::Instant;
 
+use jiff::Timestamp;
+
 use super::home::Home;
 use super::unfinished::FAILING;
 use crate::common::checker::view::{Container, Member, Service, View};
@@ -73,31 +75,49 @@ fn old_program(view: &View) -> Option<String> {
     None
 }
 
-/// Compares the last row of each service in the tables of a plan with what runs.
-pub(super) fn untrue_warning(plan: &str, view: &View) -> Option<Broken> {
-    for service in view.services() {
-        let start = format!("{}  ", service.name);
-        let Some(row) = plan.lines().rev().find_map(|line| line.trim().strip_prefix(&start)) else {
-            continue;
-        };
-        let has_a_task = view.containers().any(|(_, it)| it.service == service.name && view.wants(it));
-        let stays_down = row.contains("stays down") || row.contains("until `skep");
-        let has_moved = has_a_task || has_failed_on_named_node(service, row, view);
-        if (stays_down && has_a_task) || (row.contains("moves to") && !has_moved) {
-            return Some(Rule::Warnings.broken(format!("was wrong about {}: {}", service.name, row.trim())));
+impl Home<'_> {
+    /// Compares the last row of each service in the tables of a plan with what runs. The command began at `since`.
+    pub(super) fn untrue_warning(&self, plan: &str, view: &View, since: Timestamp) -> Option<Broken> {
+        for service in view.services() {
+            let start = format!("{}  ", service.name);
+            let Some(row) = plan.lines().rev().find_map(|line| line.trim().strip_prefix(&start)) else {
+                continue;
+            };
+            let has_a_task = view.containers().any(|(_, it)| it.service == service.name && view.wants(it));
+            let stays_down = row.contains("stays down") || row.contains("until `skep");
+            let has_moved = || has_a_task || self.has_failed_on_named_node(service, row, view, since);
+            if (stays_down && has_a_task) || (row.contains("moves to") && !has_moved()) {
+                return Some(Rule::Warnings.broken(format!(
+                    "was wrong about {}: {}",
+                    service.name,
+                    row.trim()
+                )));
+            }
         }
+        None
     }
-    None
-}
 
-/// The containers of the failing stack never start, so only its tasks show where it is.
-fn has_failed_on_named_node(service: &Service, row: &str, view: &View) -> bool {
-    let Some(swarm) = view.swarm.as_ref().filter(|_| service.name.starts_with(FAILING)) else { return false };
-    let is_named = |member: &&Member| {
-        row.contains("another node")
-            || member.spec["Labels"]["skep.node"].as_str().is_some_and(|name| row.contains(name))
-    };
-    let has_task =
-        |member: &Member| swarm.tasks.iter().any(|task| task.service == service.id && task.node == member.id);
-    swarm.members.iter().filter(is_named).any(has_task)
+    /// The containers of the failing stack never start, so only its tasks show where it is. The swarm keeps those of
+    /// the last few seconds, and each try may get another node. Older ones are in the log of their engine.
+    fn has_failed_on_named_node(&self, service: &Service, row: &str, view: &View, since: Timestamp) -> bool {
+        let Some(swarm) = view.swarm.as_ref().filter(|_| service.name.starts_with(FAILING)) else {
+            return false;
+        };
+        let is_named = |member: &Member| {
+            row.contains("another node")
+                || member.spec["Labels"]["skep.node"].as_str().is_some_and(|name| row.contains(name))
+        };
+        let has_task = |member: &Member| {
+            swarm.tasks.iter().any(|task| task.service == service.id && task.node == member.id)
+        };
+        let search = format!(
+            "journalctl -u docker --since @{} | grep 'fatal task error.*service.id={}'",
+            since.as_second(),
+            service.id
+        );
+        let mut members = view.hosts.keys().filter_map(|board| Some((board, view.member(board)?)));
+        members.any(|(board, member)| {
+            is_named(member) && (has_task(member) || self.machines.try_on(board, &search))
+        })
+    }
 }

@@ -9,7 +9,7 @@ use super::files::Compose;
 use super::home::Home;
 use super::life::Feature;
 use super::machines::Fault;
-use super::{effect, project, served};
+use super::{project, served};
 use crate::common::checker::view::{Container, Service, View};
 use crate::common::checker::{self, Broken, Rule};
 use crate::support::{Run, lasting};
@@ -89,7 +89,7 @@ impl Home<'_> {
         if run.code == 0 && during.is_none_or(Disturbance::spares_nodes) {
             found.push(self.untrue_success(command, run, &after));
             found.push(self.not_in_effect(command, &after));
-            found.push(effect::untrue_warning(&run.stdout, &after));
+            found.push(self.untrue_warning(&run.stdout, &after, before.at));
         }
         found.into_iter().for_each(|broken| self.report_of(command, broken));
         self.check_rows(&after);

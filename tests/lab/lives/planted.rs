@@ -1,6 +1,5 @@
 //! The checker must be able to fail: a fault for each rule is planted behind skep's back.
 
-use super::effect;
 use super::files::PLANTED;
 use super::home::Home;
 use super::life::Life;
@@ -122,7 +121,7 @@ fn in_effects(home: &mut Home) {
     }
 
     let view = home.calm();
-    home.report(effect::untrue_warning("web_db  stays down: no node fits  until you fix that", &view));
+    home.report(home.untrue_warning("web_db  stays down: no node fits  until you fix that", &view, view.at));
     has_found(home, Rule::Warnings, "web_db");
 
     for (fault, text) in [

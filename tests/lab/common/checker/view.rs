@@ -17,6 +17,7 @@ use skep::lab::NodeStatus;
 
 #[derive(Default)]
 pub(crate) struct View {
+    pub(crate) at: Timestamp,
     /// The nodes that are on, by their names in the lab.
     pub(crate) hosts: BTreeMap<String, Host>,
     /// None if no manager has a leader.
@@ -93,7 +94,7 @@ pub(crate) struct Task {
 
 impl View {
     pub(crate) fn read(nodes: &[NodeStatus]) -> Self {
-        let hosts = Self::of_hosts(nodes).hosts;
+        let Self { at, hosts, .. } = Self::of_hosts(nodes);
         let is_manager =
             |host: &&Host| host.has_link && host.identity.as_ref().is_some_and(|it| it.is_manager);
         // A manager without a leader takes seconds to say so.
@@ -106,14 +107,14 @@ impl View {
                 answers.max_by_key(|(_, all)| all.iter().filter(|it| it.is_ready).count())?;
             host.swarm(members)
         });
-        Self { hosts, swarm }
+        Self { at, hosts, swarm }
     }
 
     /// Without the swarm.
     pub(crate) fn of_hosts(nodes: &[NodeStatus]) -> Self {
         let nodes = nodes.iter().filter(|node| node.machine.is_none());
         let hosts = nodes.filter_map(|node| Some((node.name.clone(), Host::read(node.pid?)?))).collect();
-        Self { hosts, swarm: None }
+        Self { at: Timestamp::now(), hosts, swarm: None }
     }
 
     pub(crate) fn member(&self, host: &str) -> Option<&Member> {
