@@ -101,7 +101,8 @@ pub(super) fn old_lock() {
     let bench = &with_a_backup("old-lock");
     bench.on("n2", &format!("systemd-run -qu locker sh -c 'sleep 600 | {RESTIC} n2 key passwd'"));
     bench.settles_to("n4", &format!("ls -I '*temp*' {HELD}/n2/locks | wc -l"), "1");
-    bench.on("n2", "systemctl kill -s KILL locker");
+    // Halted first: if `sleep` ends before restic does, restic has time to remove its lock.
+    bench.on("n2", "systemctl kill -s STOP locker; systemctl kill -s KILL locker");
 
     let key = bench.lab().key();
     let nas = format!("to: 'sftp:root@{}:/srv/backup', credentials: {}", bench.address(NAS), key.display());
@@ -118,7 +119,8 @@ pub(super) fn lock_of_lost_machine() {
     bench.on("n2", &format!("systemd-run -qu locker unshare --uts sh -c '{locker}'"));
     let lock = format!("{RESTIC} n2 cat lock --no-lock $({RESTIC} n2 list locks --no-lock)");
     bench.settles_to("n2", &format!("{lock} | grep -c 'exclusive.*true\\|hostname.*lost' || true"), "2");
-    bench.on("n2", "systemctl kill -s KILL locker");
+    // Halted first: if `sleep` ends before restic does, restic has time to remove its lock.
+    bench.on("n2", "systemctl kill -s STOP locker; systemctl kill -s KILL locker");
     switch_off(bench, "n2");
     assert_eq!(bench.on("n4", &format!("ls {HELD}/n2/locks | wc -l")), "1\n");
     flash_again(bench, "n2");
