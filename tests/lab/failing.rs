@@ -44,6 +44,13 @@ fn newest_id(bench: &Bench, volume: &str) -> String {
 fn read_only() {
     let bench = &lab("card", None);
     set_up(bench, "to: nodes, volumes: {web_db: {every: 24h}}");
+    // The first frequent copy after a deployment or a boot is due at the next full minute. It would save the page.
+    bench.on(
+        "n2",
+        "cd /etc/systemd/system; mkdir skep-backup@frequent.service.d
+         printf '[Unit]\nConditionPathExists=/nowhere\n' >skep-backup@frequent.service.d/never.conf
+         systemctl daemon-reload; while systemctl is-active skep-backup@frequent | grep -q ^activ; do sleep 1; done",
+    );
     write_page(bench, "n2", "newest");
     bench.on("n1", "docker service update -q --constraint-add node.role==worker web_db");
     let older = "cd /usr/local/lib/skep; cp skep-backup old; echo >>old; mv old skep-backup; rm /var/lib/skep/agent-*";
