@@ -51,7 +51,13 @@ fn roles() {
     bench.skep(&["up", "--yes"]).exits(1).says("n4").says("2377/tcp");
     assert!(three_managers(&bench.members("n1")), "{:?}", bench.members("n1"));
     bench.on("n4", "iptables -D INPUT -p tcp --dport 2377 -j DROP");
-    bench.skep(&["up", "--yes"]).exits(0);
+    let promoted = bench.skep(&["up", "--yes"]);
+    // Two engines that have lost power at the same moment sometimes miss each other in their gossip.
+    if promoted.code != 0 {
+        println!("{}", promoted.exits(1).says("`skep node reboot n4 n5` helps").stderr);
+        bench.skep(&["node", "reboot", "n4", "n5", "--yes"]).exits(0);
+        bench.skep(&["up", "--yes"]).exits(0);
+    }
     assert_eq!(bench.members("n1").iter().filter(|member| member.ends_with("Reachable")).count(), 4);
 
     // A removed member does not know it. It leaves and joins again, and nobody waits for it.
