@@ -101,8 +101,7 @@ pub(super) fn old_lock() {
     let bench = &with_a_backup("old-lock");
     bench.on("n2", &format!("systemd-run -qu locker sh -c 'sleep 600 | {RESTIC} n2 key passwd'"));
     bench.settles_to("n4", &format!("ls -I '*temp*' {HELD}/n2/locks | wc -l"), "1");
-    // Halted first: if `sleep` ends before restic does, restic has time to remove its lock.
-    bench.on("n2", "systemctl kill -s STOP locker; systemctl kill -s KILL locker");
+    kill_locker(bench);
 
     let key = bench.lab().key();
     let nas = format!("to: 'sftp:root@{}:/srv/backup', credentials: {}", bench.address(NAS), key.display());
@@ -112,6 +111,11 @@ pub(super) fn old_lock() {
     assert_eq!(bench.on("n4", &format!("ls {HELD}/n2/locks")), "");
 }
 
+/// Halts it first: if `sleep` ends before restic does, restic has time to remove its lock.
+fn kill_locker(bench: &Bench) {
+    bench.on("n2", "systemctl kill -s STOP locker; systemctl kill -s KILL locker");
+}
+
 /// restic cannot know that the process of a lock is gone, because the lost machine had another host name.
 pub(super) fn lock_of_lost_machine() {
     let bench = &with_a_backup("lost-lock");
@@ -119,8 +123,7 @@ pub(super) fn lock_of_lost_machine() {
     bench.on("n2", &format!("systemd-run -qu locker unshare --uts sh -c '{locker}'"));
     let lock = format!("{RESTIC} n2 cat lock --no-lock $({RESTIC} n2 list locks --no-lock)");
     bench.settles_to("n2", &format!("{lock} | grep -c 'exclusive.*true\\|hostname.*lost' || true"), "2");
-    // Halted first: if `sleep` ends before restic does, restic has time to remove its lock.
-    bench.on("n2", "systemctl kill -s STOP locker; systemctl kill -s KILL locker");
+    kill_locker(bench);
     switch_off(bench, "n2");
     assert_eq!(bench.on("n4", &format!("ls {HELD}/n2/locks | wc -l")), "1\n");
     flash_again(bench, "n2");
