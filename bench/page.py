@@ -79,7 +79,7 @@ def comparison(samples, base, title):
     """
     >>> runs = {"up": [Sample(0.1, 0.01, 2e7), Sample(0.3, 0.01, 2e7)], "true": [Sample(0.1, 0.002, 1e6)]}
     >>> print(comparison(runs, "true", "a login"))
-    |  | median | least – most | of a login | processor time | peak memory |
+    |  | median | least – most | of a login | CPU time | peak memory |
     | --- | ---: | ---: | ---: | ---: | ---: |
     | up | 200 ms | 100 ms – 300 ms | 2.00 × | 10 ms | 20.0 MB |
     | true | 100 ms | 100 ms – 100 ms | 1.00 × | 2.0 ms | 1.0 MB |
@@ -90,7 +90,7 @@ def comparison(samples, base, title):
         spread = f"{seconds(min(runs).time)} – {seconds(max(runs).time)}"
         share = ratio(time / medians(samples[base]).time)
         rows.append([name, seconds(time), spread, share, seconds(cpu), megabytes(memory)])
-    return table(["", "median", "least – most", f"of {title}", "processor time", "peak memory"], rows)
+    return table(["", "median", "least – most", f"of {title}", "CPU time", "peak memory"], rows)
 
 
 def home_table(results: dict[str, dict[int, list[Sample]]]) -> str:
@@ -102,7 +102,7 @@ def home_table(results: dict[str, dict[int, list[Sample]]]) -> str:
     for name, by_delay in results.items():
         near, far = map(medians, by_delay.values())
         rows.append([name, seconds(near.time), seconds(far.time), seconds(near.cpu), megabytes(near.memory)])
-    return table(["", "no delay", "round trip of 20 ms", "processor time", "peak memory"], rows)
+    return table(["", "no delay", "round trip of 20 ms", "CPU time", "peak memory"], rows)
 
 
 def fleet_table(sizes):
@@ -113,7 +113,7 @@ def fleet_table(sizes):
         times = [seconds(skep.time), seconds(a.time), seconds(b.time), ratio(skep.time / b.time)]
         rows.append([str(size), *times, seconds(skep.cpu / size), seconds(b.cpu / size)])
         rows[-1] += [megabytes(skep.memory), megabytes(b.memory)]
-    head = ["hosts", "skep plan", "floor A", "floor B", "skep of floor B", "skep's processor time a host", "floor B's"]
+    head = ["hosts", "skep plan", "floor A", "floor B", "skep of floor B", "skep's CPU time a host", "floor B's"]
     text = table([*head, "skep's peak memory", "floor B's"], rows)
     if len(sizes) == 1:
         return text
@@ -121,7 +121,7 @@ def fleet_table(sizes):
     for title, name in (("skep", "skep plan"), ("floor B", FLOOR_B)):
         columns = zip(*(medians(samples[name]) for samples in sizes.values()))
         time, cpu, memory = (linear_regression([*sizes], column).slope for column in columns)
-        costs.append(f"{title}: {seconds(time)} more, {seconds(cpu)} of processor time, {kilobytes(memory)}")
+        costs.append(f"{title}: {seconds(time)} more, {seconds(cpu)} of CPU time, {kilobytes(memory)}")
     return f"{text}\n\nEach further host costs (least squares) {'; '.join(costs)}."
 
 
