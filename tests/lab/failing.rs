@@ -2,7 +2,7 @@
 
 use crate::common::advice::follow;
 use crate::common::failing::{HUNG_ENGINE, READ_ONLY, damage, unreadable};
-use crate::standby::{HELD, NODES, lab, sections, write_page};
+use crate::standby::{HELD, NODES, TURN, lab, sections, write_page};
 use crate::support::{Bench, OLDER, Test};
 use crate::volumes::store::{self, RESTIC, in_task, shows, switch_off, switch_on};
 use crate::volumes::{NAS, skep};
@@ -12,6 +12,7 @@ const DATA: &str = "/var/lib/docker/volumes/web_db/_data";
 pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("the_data_and_the_held_backups_leave_a_read_only_board", read_only),
+        ("a_frequent_copy_saves_the_last_writes_of_a_read_only_board", frequent_copy),
         ("a_full_disk_a_hung_engine_and_a_dead_sshd_get_their_own_advice", other_faults),
         ("an_unreadable_file_costs_only_that_file", || unreadable_file(None)),
         ("an_unreadable_file_costs_only_that_file_with_restic_0_14", || unreadable_file(Some(OLDER))),
@@ -77,6 +78,21 @@ fn read_only() {
     skep(bench, "volume rm web_db --limit n2").exits(0).prints("an old copy");
     skep(bench, "volume backup").exits(0);
     skep(bench, "status").exits(0).never("2 copies");
+}
+
+/// The board never boots again, so only the copy that it has made while it was read-only has the page.
+fn frequent_copy() {
+    let bench = &lab("last-copy", None);
+    set_up(bench, "to: nodes, volumes: {web_db: {every: 24h}}");
+    bench.on("n2", "systemctl stop skep-backup-frequent.timer; flock /run/skep-backup/lock true");
+    write_page(bench, "n2", "newest");
+    bench.on("n2", READ_ONLY);
+    bench.on("n2", TURN);
+    skep(bench, "status").exits(1).prints("of n2 is read-only");
+
+    switch_off(bench, "n2");
+    skep(bench, "volume restore --lost n2").exits(0);
+    shows(bench, "n4", "web_db", "newest");
 }
 
 fn other_faults() {

@@ -57,7 +57,7 @@ pub(crate) const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "worker")
 pub(crate) const HELD: &str = "/var/backups/skep/nodes";
 
 /// The job of the timer, as if an interval had passed.
-const TURN: &str = "rm -f /run/skep-backup/*.pace; sleep 2; systemctl start skep-backup@frequent";
+pub(crate) const TURN: &str = "rm -f /run/skep-backup/*.pace; sleep 2; systemctl start skep-backup@frequent";
 const FREEZES: &str = "journalctl --sync; journalctl -u 'skep-backup@*' | grep -c 'were frozen'; true";
 
 /// A lab in which n2 has the data of the service `web_db`.
