@@ -94,6 +94,8 @@ fn start_unit(house: &House, secret: &str) {
     );
     house.bench.on("n1", &script);
     house.bench.settles_to("n1", &format!("ss -Hltn 'sport = :{OF_UNIT}' | wc -l"), "1");
+    // Root runs the agents in this folder, so the unit must leave it alone.
+    assert_eq!(house.bench.on("n1", "stat -c '%U %F' /var/lib/skep"), "root directory\n");
 }
 
 /// The image of `cargo dist`, unless it is missing or older than its sources.
@@ -142,7 +144,10 @@ fn only_the_followed_tag_is_updated(house: &House) {
         house.skep("serve log").prints("a registry reports the image app:1").never("barley").stdout
     );
     house.skep("serve status").exits(0).prints("web_db").prints("has a newer image").never("web_app");
-    house.skep("outdated --exit-code").exits(3).prints("web_db").never("web_app");
+    // `web_app` is listed too, because the tag 10 is a later major version.
+    let rows = house.skep("outdated --exit-code --json").exits(3).events();
+    let outdated = rows.iter().filter(|row| row["is_outdated"] == true).map(|row| &row["service"]);
+    assert_eq!(Vec::from_iter(outdated), ["web_db"]);
 }
 
 /// The inner instance cannot be reached, and the outer one is killed meanwhile.
@@ -193,7 +198,6 @@ fn another_architecture_is_refused(house: &House) {
     assert_eq!(house.inspect("web_app", ".Version.Index"), before);
 }
 
-/// The registry names the image, but does not give its layers.
 /// The running task keeps the file that is gone, but its successor could not start.
 fn an_image_waits_for_a_bound_file(house: &House) {
     let before = house.inspect("web_ten", ".Version.Index");
@@ -206,6 +210,7 @@ fn an_image_waits_for_a_bound_file(house: &House) {
     house.shows("web_ten", "/version", "with-file");
 }
 
+/// The registry names the image, but does not give its layers.
 fn a_login_expires_at_the_pull(house: &House) {
     house.bench.on("n1", "touch /run/expired");
     publish(house, "app/1", "4");
@@ -242,6 +247,6 @@ fn an_image_waits_for_the_window(house: &House) {
     house.skep("up --yes").exits(0).prints("restart `skep serve` with its new settings.json");
     house.bench.on("n1", "rm /run/limit-GET");
     house.skep("serve now").exits(0);
-    house.skep("serve status").exits(0).prints("waits for the window");
+    house.skep("serve status").exits(0).prints("waits for its least age, the window or a pause");
     house.shows("web_app", "/version", "4");
 }
