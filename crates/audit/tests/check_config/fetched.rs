@@ -18,15 +18,15 @@ pub(crate) struct Kernel {
     pub(crate) modules: BTreeSet<String>,
 }
 
-/// The release of Debian whose packages are taken besides this computer's own.
-pub(crate) const ANOTHER: &str = "trixie";
+pub(crate) const DEBIAN_12: &str = "bookworm";
+pub(crate) const DEBIAN_13: &str = "trixie";
 
-/// The scripts of this computer's own release and of another one; and one of your own choice by `SKEP_CHECK_CONFIG`.
+/// The scripts of both releases, and one of your own choice by `SKEP_CHECK_CONFIG`.
 pub(crate) fn scripts() -> Vec<Script> {
     const PLACE: &str = "usr/share/docker.io/contrib/check-config.sh";
     let _lock = lock();
-    let fetched = [None, Some(ANOTHER)].into_iter().filter_map(|release| {
-        let name = format!("docker.io of {}", release.unwrap_or("this computer's release"));
+    let fetched = [DEBIAN_12, DEBIAN_13].into_iter().filter_map(|release| {
+        let name = format!("docker.io of {release}");
         match tree(release, "docker.io", &[PLACE]) {
             Ok(tree) => Some(Script { name, path: tree.join(PLACE) }),
             Err(error) => {
@@ -45,9 +45,9 @@ pub(crate) fn kernels() -> &'static [Kernel] {
     static KERNELS: LazyLock<Vec<Kernel>> = LazyLock::new(|| {
         let _lock = lock();
         [
-            (None, "linux-image-cloud-amd64"),
-            (None, "linux-image-cloud-arm64:arm64"),
-            (Some(ANOTHER), "linux-image-cloud-amd64"),
+            (DEBIAN_12, "linux-image-cloud-amd64"),
+            (DEBIAN_12, "linux-image-cloud-arm64:arm64"),
+            (DEBIAN_13, "linux-image-cloud-amd64"),
         ]
         .into_iter()
         .filter_map(|(release, package)| match kernel(release, package) {
@@ -68,7 +68,7 @@ fn lock() -> MutexGuard<'static, ()> {
     LOCK.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn kernel(release: Option<&str>, package: &str) -> Result<Kernel, String> {
+fn kernel(release: &str, package: &str) -> Result<Kernel, String> {
     let tree = tree(release, package, &["boot", "lib", "usr/lib"])?;
     let name = |entry: fs::DirEntry| entry.file_name().to_string_lossy().into_owned();
     let boot = fs::read_dir(tree.join("boot")).map_err(|error| error.to_string())?;
@@ -97,9 +97,9 @@ fn cache() -> PathBuf {
 
 /// The files below these places of a package, unpacked, with the list of its modules in `modules`. A package that only
 /// depends on the real one stands for that.
-fn tree(release: Option<&str>, package: &str, places: &[&str]) -> Result<PathBuf, String> {
+fn tree(release: &str, package: &str, places: &[&str]) -> Result<PathBuf, String> {
     let cache = cache();
-    let tree = cache.join(format!("{}-{}", release.unwrap_or("own"), package.replace(':', "-")));
+    let tree = cache.join(format!("{release}-{}", package.replace(':', "-")));
     if tree.is_dir() {
         return Ok(tree);
     }
@@ -135,14 +135,13 @@ fn tree(release: Option<&str>, package: &str, places: &[&str]) -> Result<PathBuf
     Ok(tree)
 }
 
-/// apt, for this computer's release or, with lists of its own, for another.
+/// apt with lists of its own, so that this computer's release and architectures do not matter.
 struct Apt {
     options: Vec<String>,
 }
 
 impl Apt {
-    fn new(release: Option<&str>, cache: &Path) -> Result<Self, String> {
-        let Some(release) = release else { return Ok(Self { options: Vec::new() }) };
+    fn new(release: &str, cache: &Path) -> Result<Self, String> {
         let lists = cache.join(format!("lists-{release}"));
         fs::create_dir_all(lists.join("partial")).map_err(|error| error.to_string())?;
         let sources = lists.with_extension("list");
@@ -156,6 +155,8 @@ impl Apt {
             "Dir::Etc::sourceparts=/dev/null".to_owned(),
             format!("Dir::State::lists={}", lists.display()),
             format!("Dir::Cache={}", lists.display()),
+            "APT::Architecture=amd64".to_owned(),
+            "APT::Architectures=amd64,arm64".to_owned(),
             "Acquire::Languages=none".to_owned(),
             "Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false".to_owned(),
             "APT::Sandbox::User=root".to_owned(),

@@ -50,16 +50,15 @@ fn ours(verdict: Option<Judged>) -> String {
 /// Whose script that is; none of a user's own, which the table is not about.
 fn debian_of(script: &str) -> Option<&'static str> {
     let release = script.strip_prefix("docker.io of ")?;
-    Some(if release == fetched::ANOTHER { "Debian 13" } else { "Debian 12" })
+    Some(if release == fetched::DEBIAN_13 { "Debian 13" } else { "Debian 12" })
 }
 
-/// The table, its head included; none where this computer is another than its kernels are of.
+/// The table with its head. Returns None if a script or a kernel could not be fetched.
 fn table() -> Option<String> {
-    let system = fs::read_to_string("/etc/os-release").unwrap_or_default();
     let (scripts, kernels) = (fetched::scripts(), fetched::kernels());
     let scripts: Vec<_> =
         scripts.iter().filter_map(|script| Some((debian_of(&script.name)?, script))).collect();
-    if !system.contains("VERSION_CODENAME=bookworm") || scripts.len() < 2 || kernels.len() < 3 {
+    if scripts.len() < 2 || kernels.len() < 3 {
         return None;
     }
     let mut found: BTreeMap<(String, String, String), BTreeMap<String, BTreeSet<String>>> = BTreeMap::new();
@@ -98,14 +97,14 @@ fn table() -> Option<String> {
 
 #[test]
 fn a_script_of_your_own_is_none_of_debians() {
-    let names = ["docker.io of this computer's release", "docker.io of trixie", "your own"];
+    let names = ["docker.io of bookworm", "docker.io of trixie", "your own"];
     assert_eq!(names.map(debian_of), [Some("Debian 12"), Some("Debian 13"), None]);
 }
 
 #[test]
 fn the_documentation_tells_both_verdicts_on_debians_kernels() {
     let Some(table) = table() else {
-        return left_out("Debian 12, whose kernels and script the table of docs/reference/audit.md is about");
+        return left_out("the kernels and scripts of the table in docs/reference/audit.md");
     };
     let page = fs::read_to_string(PAGE).unwrap();
     let (before, rest) = page.split_once(HEAD).expect("the table's head");
