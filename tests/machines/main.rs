@@ -60,7 +60,7 @@ fn main() -> ExitCode {
         .concat(),
         // Each test keeps about one processor busy. With less, Docker and systemd exceed their own time limits.
         most_at_once: harness::processors(),
-        usual: Duration::from_secs(600),
+        usual: Duration::from_secs(300),
         missing: || [lab::missing(), lab::missing_for(&[Arch::Amd64, Arch::Arm64])].concat(),
     })
 }
