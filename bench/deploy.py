@@ -51,9 +51,6 @@ for module in host.data.modules:
     files.put(name=f"{module} at boot", src=text, dest=f"/etc/modules-load.d/skep-{module}.conf", mode="644")
     server.modprobe(name=f"{module} now", module=module)
 
-forwarding = "/etc/sysctl.d/60-skep-net.ipv4.ip_forward.conf"
-text = StringIO("# Written by skep.\nnet.ipv4.ip_forward = 1\n")
-files.put(name="Forwarding at boot", src=text, dest=forwarding, mode="644")
 server.sysctl(name="Forwarding now", key="net.ipv4.ip_forward", value=1)
 systemd.service(name="The engine runs", service="docker.service", running=True, enabled=True)
 

@@ -64,12 +64,6 @@
       changed_when: "'loaded' in loaded.stdout"
       loop: "{{ modules }}"
 
-    - name: Forwarding at boot
-      ansible.builtin.copy:
-        dest: /etc/sysctl.d/60-skep-net.ipv4.ip_forward.conf
-        content: "# Written by skep.\nnet.ipv4.ip_forward = 1\n"
-        mode: "0644"
-
     - name: Forwarding now
       ansible.builtin.shell: test "$(cat /proc/sys/net/ipv4/ip_forward)" = 1 || sysctl -w net.ipv4.ip_forward=1
       register: forwarding
