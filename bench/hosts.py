@@ -63,10 +63,11 @@ def output(command):
 
 
 def clean():
-    """Removes all hosts, also those of a run that was killed."""
+    """Removes all hosts, also those of a run that was killed, and the journals, which would slow the next part down."""
     output(["sh", SCRIPTS / "fleet.sh", "down"])
     if f'"lab":"{LAB}"' in output([SKEP, "lab", "ls", "--json"]):
         output([SKEP, "lab", "down", "--quiet", "--name", LAB])
+    shutil.rmtree(WORK / "state/skep/runs", ignore_errors=True)
 
 
 def lab(nodes, *more):
