@@ -10,6 +10,7 @@ use crate::host::{Fault, Host, processes};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 pub(super) mod engine;
+mod live_restore;
 mod log_options;
 mod merge;
 pub mod relocation;
@@ -234,9 +235,14 @@ fn check(result: &Map<String, Value>, asked: &Map<String, Value>) -> Result<(), 
     let Some(swarm::Refused { name, instead }) = swarm::refused(result) else { return Ok(()) };
     let value = &result[name];
     let place = if asked.contains_key(name) { "`engine.options` in the inventory" } else { FILE };
+    let help = if name == live_restore::OPTION && !asked.contains_key(name) {
+        live_restore::HOW_TO_END.to_owned()
+    } else {
+        format!("remove `{name}` from {place}{instead}")
+    };
     Err(Problem {
         message: format!("a swarm does not work with `{name}: {value}`, which is set by {place}"),
-        help: format!("remove `{name}` from {place}{instead}"),
+        help,
     })
 }
 

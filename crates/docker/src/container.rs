@@ -242,6 +242,11 @@ impl<'a> ContainerDetails<'a> {
     pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
         items(&self.0["Mounts"]).map(ContainerMount)
     }
+
+    /// Whether it has `restart: unless-stopped`.
+    pub fn restarts_unless_stopped(self) -> bool {
+        self.0["HostConfig"]["RestartPolicy"]["Name"] == "unless-stopped"
+    }
 }
 
 view! {

@@ -56,7 +56,7 @@ fn faults() {
                 "engine-options",
                 "n1",
                 "live-restore",
-                "remove `live-restore` from /etc/docker/daemon.json",
+                "`\"live-restore\": false` in /etc/docker/daemon.json",
             ),
             ("error", "engine-options", "n2", "line 3, column 1", "correct /etc/docker/daemon.json"),
             ("error", "storage-place", "n1", "/run/data is on tmpfs", "ext4"),

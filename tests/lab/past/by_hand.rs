@@ -10,6 +10,7 @@ pub(super) fn trials() -> Vec<Test> {
         ("a_manager_leaves_with_a_partner", removed_manager),
         ("what_a_new_node_has_in_the_way_is_named_before_it_joins", in_the_way),
         ("a_worker_of_a_swarm_that_is_gone_is_named_and_gets_free", former_worker),
+        ("containers_outlast_the_end_of_live_restore", live_restore),
         ("no_worker_is_promoted_if_its_partner_has_a_closed_port", closed_port),
     ]
 }
@@ -174,8 +175,37 @@ fn former_worker() {
     bench.on("n2", r#"docker swarm leave; echo '{"live-restore": true}' >/etc/docker/daemon.json; systemctl restart docker"#);
     bench.on("n2", "rm /etc/docker/daemon.json");
     confirmed(bench, "up").exits(1).prints("runs with live-restore, so it cannot join").never("2400/tcp");
-    bench.on("n2", "systemctl reset-failed; systemctl restart docker");
+    bench.on("n2", END_LIVE_RESTORE);
     confirmed(bench, "up").exits(0);
+}
+
+/// What skep advises.
+const END_LIVE_RESTORE: &str = r#"echo '{"live-restore": false}' >/etc/docker/daemon.json; systemctl reload docker
+until [ $(docker info -f '{{.LiveRestoreEnabled}}') = false ]; do sleep 0.1; done"#;
+
+/// The owner follows the advice on n1, and only removes the key on n2.
+fn live_restore() {
+    let bench = &Bench::with_engine("live", 2);
+    bench.give_sleeper(&["n1", "n2"]);
+    for node in ["n1", "n2"] {
+        bench.on(node, r#"echo '{"live-restore": true}' >/etc/docker/daemon.json; systemctl restart docker"#);
+        for (name, policy) in [("app", "unless-stopped"), ("once", "no"), ("off", "unless-stopped")] {
+            bench.on(
+                node,
+                &format!("docker run -d --stop-timeout 0 --name {name} --restart {policy} sleeper"),
+            );
+        }
+        bench.on(node, "docker stop off");
+    }
+    bench.inventory(&[("n1", "manager"), ("n2", "worker")], "engine: {options: {log-driver: local}}");
+    confirmed(bench, "plan").prints("`systemctl reload docker`").never("make the swarm");
+
+    bench.on("n1", END_LIVE_RESTORE);
+    bench.on("n2", "echo {} >/etc/docker/daemon.json");
+    confirmed(bench, "up").exits(0);
+    for node in ["n1", "n2"] {
+        assert_eq!(bench.on(node, "docker ps --format '{{.Names}}'"), "app\n", "{node}");
+    }
 }
 
 fn closed_port() {

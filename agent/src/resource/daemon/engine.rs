@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use skep_wait::Wait;
 
+use super::live_restore;
 use crate::host::processes::Process;
 use crate::host::{Fault, Host, systemd, unix_ms};
 
@@ -35,6 +36,7 @@ pub(in super::super) fn is_stale(
 
 /// Restarts the engine and waits until it answers.
 pub(in super::super) fn restart(host: &Host) -> Result<(), Fault> {
+    let survivors = live_restore::survivors(host);
     let since = SystemTime::now();
     systemd::turn(host, "restart", UNIT)?;
     let wait = Wait::new("the engine to answer", Duration::from_secs(90));
@@ -44,7 +46,7 @@ pub(in super::super) fn restart(host: &Host) -> Result<(), Fault> {
             return Err(systemd::explain(host, "restart", UNIT, failure, since));
         }
     }
-    Ok(())
+    live_restore::start_again(host, &survivors)
 }
 
 fn answers(host: &Host) -> bool {

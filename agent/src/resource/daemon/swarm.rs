@@ -2,6 +2,8 @@
 
 use serde_json::{Map, Value};
 
+use super::live_restore;
+
 /// The feature that lets engines with the nftables backend into a swarm.
 const FEATURE: &str = "swarm-nftables";
 
@@ -18,8 +20,8 @@ pub(crate) struct Refused {
 
 /// The first option that a swarm refuses.
 pub(crate) fn refused(options: &Map<String, Value>) -> Option<Refused> {
-    if options.get("live-restore") == Some(&Value::Bool(true)) {
-        return Some(Refused { name: "live-restore", instead: "" });
+    if options.get(live_restore::OPTION) == Some(&Value::Bool(true)) {
+        return Some(Refused { name: live_restore::OPTION, instead: "" });
     }
     let instead = ", or add `\"features\": {\"swarm-nftables\": true}` if the engine is 29.6 or newer";
     refuses_nftables(options).then_some(Refused { name: "firewall-backend", instead })

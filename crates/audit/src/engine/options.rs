@@ -99,7 +99,10 @@ fn refused_by_swarm(subject: &InspectedHost<'_>) -> Option<Finding> {
             .seen(INFO, "LiveRestoreEnabled true");
         return Some(match flag(subject, "live-restore") {
             Some(_) => finding.remedy(removal(subject, "live-restore")),
-            None => finding.remedy(restart(subject)),
+            None => finding.remedy(format!(
+                "write `\"live-restore\": false` in {FILE}; then on {}: `systemctl reload docker`",
+                subject.node.name
+            )),
         });
     }
     let nftables = flag(subject, "firewall-backend")?;

@@ -5,6 +5,7 @@ mod addresses;
 pub mod interruption;
 mod joins;
 mod labels;
+mod live_restore;
 pub mod old_inventory;
 pub mod outsiders;
 mod parity;

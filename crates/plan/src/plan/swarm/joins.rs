@@ -9,8 +9,8 @@ use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::Shift;
 use crate::cluster::{Finding, Severity, disk, early_start};
 use crate::plan::Step;
-use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
+use crate::plan::swarm::{SwarmAction, live_restore};
 use crate::rules::pools::{self, Trouble};
 
 impl Planner<'_> {
@@ -24,7 +24,7 @@ impl Planner<'_> {
             let Some(advertise) = self.addresses.get(&node.name).map(|own| own.addr()) else { continue };
             self.add(&node.name, |planner| {
                 planner.check_disk(node)?;
-                planner.check_live_restore(node)?;
+                live_restore::check(planner.view, &node.name)?;
                 if role == Role::Manager {
                     planner.managers.shift(Shift::Gain, "add the manager", &node.name)?;
                 }
@@ -159,18 +159,6 @@ impl Planner<'_> {
     /// Whether the managers have recorded another role for the node than the one that it has.
     pub(super) fn role_differs(&self, node: &Node) -> bool {
         self.membership.record(&node.name).is_some_and(role_differs)
-    }
-
-    /// Fails if the node's engine runs with an option that a swarm refuses, and the inventory does not change it.
-    fn check_live_restore(&self, Node { name, .. }: &Node) -> Result<(), Finding> {
-        let is_on = self.view.hosts[name].engine().is_some_and(|engine| engine.live_restore);
-        if !is_on || self.view.inventory.engine.options.contains_key("live-restore") {
-            return Ok(());
-        }
-        let help = format!(
-            "take `live-restore` out of its options, run `systemctl restart docker` on {name}, and then `skep up`"
-        );
-        Err(Finding::on_node(name, "its engine runs with live-restore, so it cannot join", help))
     }
 
     /// Fails if the node should become a manager, and has no room for the log.

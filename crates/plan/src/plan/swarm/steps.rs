@@ -207,6 +207,7 @@ impl<'a> Planner<'a> {
             plan.refusals.push(refusal::no_manager(view));
         }
         plan.problems.extend(first.and_then(|name| disk::too_full_for_new_manager(view, name)));
+        plan.problems.extend(first.and_then(|name| super::live_restore::check(view, name).err()));
         // A finding that stops the swarm from being made concerns all nodes, also if its node is outside `--limit`.
         for_all_nodes(view, &mut plan.refusals);
         for_all_nodes(view, &mut plan.problems);
