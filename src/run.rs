@@ -296,8 +296,8 @@ impl<'a> Run<'a> {
     }
 
     /// Prints a note between the events.
-    fn note(&self, text: &str) {
-        self.reporter.pause(|| self.common.printer().remark(text));
+    pub(crate) fn note(&self, text: &str) {
+        self.reporter.pause(|| self.common.printer().note(text));
     }
 
     /// The run's ID.

@@ -44,7 +44,7 @@ pub(super) async fn run(common: &Common, arguments: &Init) -> Result<u8, Failure
     let schema_path = write(path, &text)?;
     let printer = common.printer();
     printer.note(&format!("wrote {} and {}", path.display(), schema_path.display()));
-    printer.remark(&format!(
+    printer.note(&format!(
         "for freshly flashed Armbian boards, `skep up` offers the first login: root's password is {ARMBIAN}; \
          without a terminal, add `{FIRST_LOGIN}` to `defaults`"
     ));

@@ -117,7 +117,7 @@ fn rows<'a>(
 fn note_taken_back(printer: &Printer, rows: &[Row<'_>]) {
     let services = Vec::from_iter(rows.iter().filter(|row| row.is_taken_back).map(|row| row.service));
     if !services.is_empty() {
-        printer.remark(&format!(
+        printer.note(&format!(
             "a rollback has taken this image from {}, so only `--retry-image` deploys it",
             list(&services)
         ));

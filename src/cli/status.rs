@@ -8,6 +8,7 @@ use clap::Args;
 use skep_base::words::{list, typed_word};
 use skep_event::Command;
 use skep_exec::apply::Accounts;
+use skep_plan::cluster::NextCommand;
 use skep_stack::health::ServiceHealth;
 use skep_view::report::Cue;
 use skep_watch::next_step::NextStep;
@@ -65,24 +66,29 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     let ledger = judged.ledger.as_ref();
     let checkout =
         served::checkout(&run, ledger.and_then(|ledger| Some(ledger.commit.as_ref()?.id.as_str())));
-    let next =
-        NextStep::of(&run.view(&watched.fleet), &judged.look, ledger, checkout).map(|step| match step {
-            NextStep::Run(command) => run.on_this_inventory(&command.arguments()),
-            NextStep::SwitchOn(ref nodes) if !watched.fleet.hosts.is_empty() => {
-                let names = Vec::from_iter(nodes.iter().map(|node| &*node.0)).join(" ");
-                format!(
-                    "{step}; if it is lost for good: `{}`",
-                    run.on_this_inventory(&format!("node lost {names}"))
-                )
-            }
-            // `skep serve` would deploy the same files again.
-            NextStep::Commit if history::has_deployed_badly(&inventory.path) => {
-                let up = run.on_this_inventory("up");
-                format!("correct what went wrong in the last deployment; then `{up}`, before you commit")
-            }
-            NextStep::Commit => served::commit_command(&run),
-            other => other.to_string(),
-        });
+    let step = NextStep::of(&run.view(&watched.fleet), &judged.look, ledger, checkout);
+    let has_shown_reason = !judged.status.findings.is_empty()
+        || judged.look.shown().any(|problem| problem.finding.next.is_some());
+    if matches!(step, Some(NextStep::Run(NextCommand::Up { .. }))) && !has_shown_reason {
+        run.note("\nthe inventory, as it is now, has not been applied to all nodes yet");
+    }
+    let next = step.map(|step| match step {
+        NextStep::Run(command) => run.on_this_inventory(&command.arguments()),
+        NextStep::SwitchOn(ref nodes) if !watched.fleet.hosts.is_empty() => {
+            let names = Vec::from_iter(nodes.iter().map(|node| &*node.0)).join(" ");
+            format!(
+                "{step}; if it is lost for good: `{}`",
+                run.on_this_inventory(&format!("node lost {names}"))
+            )
+        }
+        // `skep serve` would deploy the same files again.
+        NextStep::Commit if history::has_deployed_badly(&inventory.path) => {
+            let up = run.on_this_inventory("up");
+            format!("correct what went wrong in the last deployment; then `{up}`, before you commit")
+        }
+        NextStep::Commit => served::commit_command(&run),
+        other => other.to_string(),
+    });
     run.reporter.cue(Cue::Next(Vec::from_iter(next)));
     let deliveries = match notifier {
         Some(mut notifier) => notifier.step(&judged.look).await,
@@ -111,6 +117,6 @@ fn note_unlisted(run: &Run<'_>, services: &[ServiceHealth]) {
             list(&unlisted),
             typed_word(first)
         );
-        run.reporter.pause(|| run.common.printer().remark(&note));
+        run.note(&note);
     }
 }

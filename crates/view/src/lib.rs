@@ -6,3 +6,4 @@ pub mod metrics;
 pub mod notify;
 pub mod report;
 pub mod web;
+pub mod wrap;

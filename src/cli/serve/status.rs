@@ -13,6 +13,7 @@ use skep_stack::health::Assessment;
 use skep_stack::health::ServiceHealth;
 use skep_stack::ledger::{ImageState, Ledger, Standing};
 use skep_view::report::{Cell, Surface, Table, Tone};
+use skep_view::wrap::fitted;
 
 use super::{Sessions, shown};
 use crate::run::failure::Failure;
@@ -96,7 +97,7 @@ fn text(lines: &[StatusLine], surface: &Surface) -> String {
             details += &format!("\n\n{}:{}", cleaned(&line.about), indented(&format!("\n{rest}")));
         }
     }
-    table.render(surface).trim_end().to_owned() + &details
+    table.render(surface).trim_end().to_owned() + &fitted(&details, surface.width)
 }
 
 fn about_instance(node: &str, instance: &Result<Instance, Fault>, ledger: Option<&Ledger>) -> StatusLine {

@@ -8,6 +8,7 @@ use secrecy::ExposeSecret;
 use skep_agent::host::{Fault, locked};
 use skep_event::Event;
 use skep_ssh::{AskHostKey, AskSecret, Question, UnknownKey};
+use skep_view::wrap::fitted;
 
 use crate::run::Run;
 use crate::run::console::hidden_input::read_line;
@@ -59,7 +60,8 @@ pub(crate) fn plainly(common: &Common, question: &str) -> Result<bool, Failure> 
 
 /// Reads a whole line, so that its Enter does not answer the next question. Without an answer, returns false.
 pub(crate) fn prompt(question: &str) -> bool {
-    let mut shown = format!("{question} [y/N] ");
+    let columns = console::Term::stderr().size_checked().map(|(_, columns)| usize::from(columns));
+    let mut shown = fitted(&format!("{question} [y/N]"), columns) + " ";
     while let Ok(Some(answer)) = read_line(&std::io::stdin(), &mut std::io::stderr(), &shown, true) {
         match answer.expose_secret().trim().to_lowercase().as_str() {
             "y" | "yes" => return true,

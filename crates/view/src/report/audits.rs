@@ -21,7 +21,8 @@ pub use page::page;
 
 use super::errors::commands;
 use super::surface::{Surface, Tone};
-use super::text::{clean, clean_lines, fit, names, pad, wrapped};
+use super::text::{clean, clean_lines, fit, names, pad};
+use crate::wrap::wrapped;
 use findings::{Detail, Grouped, merged};
 use ports::Grid;
 

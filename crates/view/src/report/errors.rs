@@ -5,8 +5,8 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 
 use super::surface::{Surface, Tone};
-use super::text::wrapped;
 use super::text::{clean, clean_lines, names};
+use crate::wrap::wrapped;
 
 /// How bad a problem is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

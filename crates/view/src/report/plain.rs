@@ -21,6 +21,7 @@ use super::seen::{Goal, Nodes};
 use super::surface::Tone;
 use super::text::{bytes, clean, duration, pad};
 use super::{Cue, Reporter, Status, audits, quiet, stack, status, summary};
+use crate::wrap::fitted;
 
 /// How often a long transfer gets a line.
 const NOW_AND_THEN: Duration = Duration::from_secs(15);
@@ -156,7 +157,9 @@ impl Plain {
         for line in lines {
             match line {
                 Line::Out(text) => write_line(&mut self.streams.out, text),
-                Line::Err(text) => write_line(&mut self.streams.err, text),
+                Line::Err(text) => {
+                    write_line(&mut self.streams.err, &fitted(text, self.printer.stderr().width))
+                }
             }
         }
     }

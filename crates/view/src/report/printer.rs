@@ -6,7 +6,8 @@
 use std::io::{self, IsTerminal, Write};
 
 use super::surface::Surface;
-use super::text::{indented, printable_with_layout};
+use super::text::printable_with_layout;
+use crate::wrap::fitted;
 
 /// How much the user wants to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -126,19 +127,18 @@ impl Printer {
     /// Prints something that the user should know but did not ask for. Prints nothing with [`Verbosity::Quiet`].
     pub fn note(&self, text: &str) {
         if self.verbosity > Verbosity::Quiet {
-            write_line(&mut io::stderr().lock(), &printable_with_layout(text));
+            self.error(text);
         }
     }
 
-    /// The same for sentences, which a terminal would break within a word.
+    /// Another name of [`Self::note`].
     pub fn remark(&self, text: &str) {
-        let lines = text.split('\n').flat_map(|line| indented(line, 2, self.stderr.width));
-        self.note(&Vec::from_iter(lines).join("\n"));
+        self.note(text);
     }
 
-    /// Prints an error, at every verbosity.
+    /// Prints an error, at every verbosity. Long lines break between words.
     pub fn error(&self, text: &str) {
-        write_line(&mut io::stderr().lock(), &printable_with_layout(text));
+        write_line(&mut io::stderr().lock(), &fitted(&printable_with_layout(text), self.stderr.width));
     }
 }
 

@@ -25,7 +25,8 @@ use super::diff;
 use super::errors::{Level, findings};
 use super::excerpts::excerpts;
 use super::surface::{Surface, Tone};
-use super::text::{clean, duration, pad, wrapped};
+use super::text::{clean, duration, pad};
+use crate::wrap::wrapped;
 
 /// Digits of an image's digest that are shown.
 const DIGITS: usize = 12;
@@ -208,31 +209,40 @@ fn service_lines(plan: &StackPlan, service: &ServicePlan, surface: &Surface) -> 
     lines
 }
 
+/// A key with its values: on one line, or the values below each other, or all of them below the key.
 fn change_line(change: &Change, width: usize, surface: &Surface) -> String {
+    const INDENT: &str = "            ";
+    let key = clean(&change.key);
+    let start = format!("{INDENT}{}  ", pad(&key, width));
+    let fits = |text: &String| {
+        surface.width.is_none_or(|room| text.lines().all(|line| measure_text_width(line) <= room))
+    };
+    let arrow = if surface.unicode { "→ " } else { "-> " };
+    let values = values(change, surface);
+    let below =
+        |indent: usize| values.join(&format!("\n{}{arrow}", " ".repeat(indent - measure_text_width(arrow))));
+    let beside_key = [values.join(&format!(" {arrow}")), below(measure_text_width(&start))];
+    let beside_key =
+        beside_key.into_iter().map(|values| format!("{start}{values}").trim_end().to_owned()).find(fits);
+    beside_key.unwrap_or_else(|| format!("{INDENT}{key}\n{INDENT}   {}", below(INDENT.len() + 3)))
+}
+
+/// The value before and the one after a change, as far as it has them.
+fn values(change: &Change, surface: &Surface) -> Vec<String> {
     let value = |tone, sign: &str, text: &str| surface.paint(tone, &format!("{sign}{}", short(&clean(text))));
-    let start = format!("            {}  ", pad(&clean(&change.key), width));
-    let values = match (&change.before, &change.after) {
+    match (&change.before, &change.after) {
         (Some(before), Some(after)) => {
             let [before, after] = excerpts(before, after, surface);
-            let (before, after) = (value(Tone::Bad, "", &before), value(Tone::Good, "", &after));
-            let one_line = format!("{before} → {after}");
-            let indent = measure_text_width(&start);
-            if surface.width.is_none_or(|room| indent + measure_text_width(&one_line) <= room) {
-                one_line
-            } else {
-                format!("{before}\n{}→ {after}", " ".repeat(indent - 2))
-            }
+            vec![value(Tone::Bad, "", &before), value(Tone::Good, "", &after)]
         }
-        (None, Some(after)) if change.key == WAY_BACK => clean(after).to_string(),
+        (None, Some(after)) if change.key == WAY_BACK => vec![clean(after)],
         (None, Some(after)) if [NEXT_RUN, BACKED_UP].contains(&change.key.as_str()) => {
-            value(Tone::Good, "", after)
+            vec![value(Tone::Good, "", after)]
         }
-        (None, Some(after)) => value(Tone::Good, "+ ", after),
-        (Some(before), None) => value(Tone::Bad, "- ", before),
-        (None, None) => String::new(),
-    };
-    let values = if surface.unicode { values } else { values.replace('→', "->") };
-    (start + &values).trim_end().to_owned()
+        (None, Some(after)) => vec![value(Tone::Good, "+ ", after)],
+        (Some(before), None) => vec![value(Tone::Bad, "- ", before)],
+        (None, None) => Vec::new(),
+    }
 }
 
 /// The text with a shortened image digest.
@@ -267,6 +277,9 @@ pub(super) fn verdict(plan: &StackPlan) -> String {
     if has_own_versions(plan) {
         return format!("{stack} stays as it is, but not all of its files are as yours.");
     }
+    if keeps_images(plan) {
+        return format!("{stack} stays as it is, without the image that was taken back.");
+    }
     // The plan of `skep serve` has only the services that a commit changes.
     match plan.services.iter().filter(|service| service.fate == ServiceAction::Unchanged).count() {
         0 => format!("{stack} needs no change."),
@@ -277,6 +290,11 @@ pub(super) fn verdict(plan: &StackPlan) -> String {
 /// Whether a node keeps its own version of one of the user's files.
 pub(super) fn has_own_versions(plan: &StackPlan) -> bool {
     plan.warnings.iter().any(|warning| warning.cause == skep_plan::cluster::Cause::OwnVersion)
+}
+
+/// Whether a service does not get the image that its file names, because of a rollback.
+pub(super) fn keeps_images(plan: &StackPlan) -> bool {
+    plan.warnings.iter().any(|warning| warning.cause == skep_plan::cluster::Cause::TakenBack)
 }
 
 /// `2 services to create and 1 unchanged`.
@@ -367,6 +385,23 @@ mod tests {
             after: after.map(str::to_owned),
         };
         ServicePlan { name: name.to_owned(), fate, restarts, changes: changes.iter().map(change).collect() }
+    }
+
+    #[test]
+    fn values_move_below_each_other_and_then_below_their_key() {
+        let change =
+            Change { key: "image".to_owned(), before: Some("app:1.0".into()), after: Some("app:2.0".into()) };
+        let on = |width| change_line(&change, 12, &Surface { width: Some(width), ..Surface::PLAIN });
+        assert_eq!(on(43), "            image         app:1.0 → app:2.0");
+        assert_eq!(on(42), "            image         app:1.0\n                        → app:2.0");
+        assert_eq!(on(32), "            image\n               app:1.0\n             → app:2.0");
+    }
+
+    #[test]
+    fn a_stack_that_keeps_an_image_does_not_match_its_files() {
+        let kept = Finding::warning("it keeps its image").caused_by(skep_plan::cluster::Cause::TakenBack);
+        let plan = StackPlan { warnings: vec![kept], ..StackPlan::of("web") };
+        assert_eq!(verdict(&plan), "web stays as it is, without the image that was taken back.");
     }
 
     #[test]

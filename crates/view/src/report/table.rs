@@ -3,7 +3,8 @@
 use console::measure_text_width;
 
 use super::surface::{Surface, Tone};
-use super::text::{pad, wrap};
+use super::text::pad;
+use crate::wrap::wrap;
 
 /// Rows under a header.
 #[derive(Debug, Clone)]
@@ -21,6 +22,11 @@ struct Column {
     width: usize,
 }
 
+/// The width of a line with these columns.
+fn width_of(columns: &[Column]) -> usize {
+    columns.iter().map(|column| column.width + GAP.len()).sum::<usize>().saturating_sub(GAP.len())
+}
+
 /// A cell of a table: its text and its colour.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cell {
@@ -32,6 +38,12 @@ impl Cell {
     /// A cell in the colour for this tone. `text` is cleaned, because it may come from a host.
     pub fn new(text: impl AsRef<str>, tone: Tone) -> Self {
         Self { text: super::text::clean(text.as_ref()), tone: Some(tone) }
+    }
+
+    /// Its text in its colour, in lines of this width.
+    fn parts(&self, width: usize, surface: &Surface) -> Vec<String> {
+        let paint = |part: String| self.tone.map_or_else(|| part.clone(), |tone| surface.paint(tone, &part));
+        wrap(&self.text, width).into_iter().map(paint).collect()
     }
 }
 
@@ -65,8 +77,12 @@ impl<'a> Table<'a> {
     }
 
     /// The lines of the table, with the header first. Columns that are empty in all rows are left out.
+    /// If even its longest words are too wide for the terminal, each cell gets a line of its own.
     pub fn render(&self, surface: &Surface) -> String {
         let columns = self.columns(surface);
+        if surface.width.is_some_and(|room| width_of(&columns) > room) && columns.len() > 2 {
+            return Vec::from_iter(self.rows.iter().map(|row| self.record(row, surface))).join("\n");
+        }
         let header: Vec<Cell> = self.header.iter().map(|name| Cell::new(name, Tone::Dim)).collect();
         let rows = std::iter::once(&header).chain(&self.rows);
         rows.flat_map(|row| self.lines(row, &columns, surface)).collect::<Vec<_>>().join("\n")
@@ -77,13 +93,7 @@ impl<'a> Table<'a> {
         let column = |number| Some(Column { number, width: self.width(number)? });
         let mut columns = Vec::from_iter((0..self.header.len()).filter_map(column));
         let Some(room) = surface.width else { return columns };
-        let excess = |columns: &[Column]| {
-            columns
-                .iter()
-                .map(|column| column.width + GAP.len())
-                .sum::<usize>()
-                .saturating_sub(room + GAP.len())
-        };
+        let excess = |columns: &[Column]| width_of(columns).saturating_sub(room);
         for name in &self.optional {
             if !surface.verbose && excess(&columns) > 0 {
                 columns.retain(|column| self.header[column.number] != *name);
@@ -98,12 +108,27 @@ impl<'a> Table<'a> {
         columns
     }
 
+    /// The first cell of a row, and below it the others with the names of their columns.
+    fn record(&self, row: &[Cell], surface: &Surface) -> String {
+        let mut cells = self.header.iter().zip(row).filter(|(_, cell)| !cell.text.is_empty());
+        let title =
+            cells.next().map(|(_, cell)| surface.paint(cell.tone.unwrap_or(Tone::Strong), &cell.text));
+        let width = self.header.iter().map(|name| measure_text_width(name)).max().unwrap_or_default();
+        let room = surface.width.unwrap_or(usize::MAX).saturating_sub(width + 2 * GAP.len());
+        let mut lines = Vec::from_iter(title);
+        for (name, cell) in cells {
+            let names = std::iter::once(*name).chain(std::iter::repeat(""));
+            for (name, part) in names.zip(cell.parts(room, surface)) {
+                lines.push(format!("{GAP}{}{GAP}{part}", pad(&surface.paint(Tone::Dim, name), width)));
+            }
+        }
+        lines.join("\n")
+    }
+
     /// A row has several lines if a cell is wider than its column.
     fn lines(&self, row: &[Cell], columns: &[Column], surface: &Surface) -> Vec<String> {
         let parts_of = |&Column { number, width }: &Column| {
-            let Some(Cell { text, tone }) = row.get(number) else { return Vec::new() };
-            let paint = |part: String| tone.map_or_else(|| part.clone(), |tone| surface.paint(tone, &part));
-            wrap(text, width).into_iter().map(paint).collect()
+            row.get(number).map(|cell| cell.parts(width, surface)).unwrap_or_default()
         };
         let cells = Vec::from_iter(columns.iter().map(parts_of));
         let line = |at: usize| {
@@ -153,6 +178,23 @@ mod tests {
         assert_eq!(on(26, false), "node  error\nn1    no such image");
         assert_eq!(on(26, true), "node  arch    error\nn1    x86_64  no such\n              image");
         assert_eq!(on(3, false), "node  error\nn1    no\n      such\n      image");
+    }
+
+    #[test]
+    fn a_table_whose_words_do_not_fit_has_a_line_for_each_cell() {
+        let mut table = Table::new(&["service", "image", "tag", "note"]);
+        table.row(vec!["web".into(), "nginx:1.27".into(), "".into(), "it has a newer tag".into()]);
+        table.row(vec!["db".into(), "postgres:16".into(), "17".into()]);
+        let records = [
+            "web",
+            "  image    nginx:1.27",
+            "  note     it has a",
+            "           newer tag",
+            "db",
+            "  image    postgres:16",
+            "  tag      17",
+        ];
+        assert_eq!(table.render(&Surface { width: Some(22), ..Surface::PLAIN }), records.join("\n"));
     }
 
     #[test]

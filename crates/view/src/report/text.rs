@@ -1,4 +1,4 @@
-//! Cleans, cuts, pads and wraps text, and formats times, sizes and lists of names.
+//! Cleans, cuts and pads text, and formats times, sizes and lists of names.
 
 use std::time::Duration;
 
@@ -60,52 +60,6 @@ pub(super) fn pad(text: &str, width: usize) -> String {
 /// `text` cut to `width` columns, with an ellipsis if something was cut.
 pub(super) fn fit(text: &str, width: usize, surface: &Surface) -> String {
     console::truncate_str(text, width, surface.symbols().ellipsis).into_owned()
-}
-
-/// Breaks the text between words into lines of at most `room` columns. Commands stay in one piece, because users copy
-/// them.
-pub(super) fn wrapped(text: &str, room: Option<usize>) -> Vec<String> {
-    const KEPT: char = '\u{a0}';
-    let Some(room) = room else { return vec![text.to_owned()] };
-    let mut quoted = false;
-    let joined: String = text
-        .chars()
-        .map(|c| {
-            quoted ^= c == '`';
-            if quoted && c == ' ' { KEPT } else { c }
-        })
-        .collect();
-    // A single backtick does not start a command.
-    let joined = if quoted { text.to_owned() } else { joined };
-    wrap(&joined, room).into_iter().map(|line| line.replace(KEPT, " ")).collect()
-}
-
-/// The same for a line that may begin with spaces. The further lines have `more` spaces than it.
-pub(super) fn indented(line: &str, more: usize, room: Option<usize>) -> Vec<String> {
-    let Some(room) = room.filter(|room| measure_text_width(line) > *room) else {
-        return vec![line.to_owned()];
-    };
-    let text = line.trim_start_matches(' ');
-    let first = line.len() - text.len();
-    let parts = wrapped(text, Some(room.saturating_sub(first + more))).into_iter().enumerate();
-    parts.map(|(at, part)| " ".repeat(if at == 0 { first } else { first + more }) + &part).collect()
-}
-
-/// Breaks `text` between words into lines of at most `width` columns. A longer word gets its own line and is not cut.
-pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().expect("there is always at least one line");
-        if line.is_empty() {
-            line.push_str(word);
-        } else if measure_text_width(line) + 1 + measure_text_width(word) <= width {
-            line.push(' ');
-            line.push_str(word);
-        } else {
-            lines.push(word.to_owned());
-        }
-    }
-    lines
 }
 
 /// A duration: `14.2s`, `1m 05s` or `1h 00m`.
@@ -250,9 +204,6 @@ mod tests {
         assert_eq!(pad("日本", 6), "日本  ");
         assert_eq!(pad("\u{1b}[31mred\u{1b}[0m", 5), "\u{1b}[31mred\u{1b}[0m  ");
         assert_eq!(fit("日本語", 5, &Surface::PLAIN), "日本…");
-        assert_eq!(wrap("install docker.io apparmor", 17), ["install docker.io", "apparmor"]);
-        assert_eq!(wrap("averyveryverylongword b", 5), ["averyveryverylongword", "b"]);
-        assert_eq!(wrap("", 5), [""]);
     }
 
     proptest! {
@@ -262,12 +213,6 @@ mod tests {
             prop_assert!(!cleaned.chars().any(char::is_control));
             prop_assert!(!cleaned.contains(is_invisible), "{:?}", cleaned);
             prop_assert!(clean_lines(&text).iter().all(|line| !line.chars().any(char::is_control)));
-        }
-
-        #[test]
-        fn wrapping_loses_no_word(text in "[a-z ]{0,80}", width in 1_usize..40) {
-            let joined = wrap(&text, width).join(" ");
-            prop_assert_eq!(joined.split_whitespace().collect::<Vec<_>>(), text.split_whitespace().collect::<Vec<_>>());
         }
     }
 

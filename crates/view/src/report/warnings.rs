@@ -7,7 +7,8 @@ use skep_plan::rules::grouped;
 
 use super::errors::{Level, commands, findings, with_nodes};
 use super::surface::{Surface, Tone};
-use super::text::{clean, wrapped};
+use super::text::clean;
+use crate::wrap::wrapped;
 
 /// How many different helps one warning shows.
 const HELPS: usize = 2;

@@ -7,7 +7,7 @@ use skep_plan::rules::grouped;
 
 use crate::report::surface::{Surface, Tone};
 use crate::report::table::{Cell, Table};
-use crate::report::text::wrap;
+use crate::wrap::wrap;
 
 /// Maximum width of an explanation.
 const READABLE: usize = 80;

@@ -12,7 +12,8 @@ use super::groups::{Group, TurnRows, groups};
 use super::rows::Row;
 use crate::report::diff;
 use crate::report::surface::{Surface, Tone};
-use crate::report::text::{clean, names, pad, wrap};
+use crate::report::text::{clean, names, pad};
+use crate::wrap::wrap;
 
 /// Maximum width of the column with the names of nodes. More names continue on the next line.
 pub(super) const NAMES: usize = 24;

@@ -13,7 +13,8 @@ use super::steps::NAMES;
 use crate::report::seen::{Goal, Nodes};
 use crate::report::stack;
 use crate::report::surface::{Surface, Tone};
-use crate::report::text::{clean, indented, names};
+use crate::report::text::{clean, names};
+use crate::wrap::fitted;
 
 pub(super) fn verdict(parts: &[Part], nodes: &Nodes, surface: &Surface) -> String {
     let mut hosts: Vec<&Plan> = Vec::new();
@@ -46,11 +47,12 @@ pub(super) fn verdict(parts: &[Part], nodes: &Nodes, surface: &Surface) -> Strin
         lines.extend((!hosts.is_empty()).then(|| nothing_to_do(nodes, surface)));
         lines.extend(unchanged(&stacks, surface));
     }
-    Vec::from_iter(lines.iter().flat_map(|line| indented(line, 2, surface.width))).join("\n")
+    fitted(&lines.join("\n"), surface.width)
 }
 
 fn unchanged(stacks: &[&StackPlan], surface: &Surface) -> Vec<String> {
-    if stacks.len() > 1 && !surface.verbose && !stacks.iter().any(|plan| stack::has_own_versions(plan)) {
+    let differs = |plan: &&StackPlan| stack::has_own_versions(plan) || stack::keeps_images(plan);
+    if stacks.len() > 1 && !surface.verbose && !stacks.iter().any(differs) {
         return vec![format!("{} stacks match their files.", stacks.len())];
     }
     stacks.iter().map(|plan| stack::verdict(plan)).collect()
