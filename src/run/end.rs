@@ -125,6 +125,7 @@ impl Run<'_> {
             (choices.no_restore && self.again() == Command::Up, "--no-restore"),
             (choices.replace_engine && self.command == Command::Up, "--replace-engine"),
             (choices.repair_clones && self.command == Command::Up, "--repair-clones"),
+            (common.updates.pull && self.command == Command::Up, "--pull"),
         ];
         let switches =
             switches.into_iter().filter(|(is_set, _)| *is_set).map(|(_, switch)| switch.to_owned());
@@ -134,6 +135,8 @@ impl Run<'_> {
             path("--agent-dir", &common.agent_dir),
         ];
         let words = self.words.iter().cloned().chain(values.into_iter().flatten()).chain(switches);
+        // After a deployment, these have had their effect, and must not meet a later change.
+        let words = words.chain(if common.is_declined() { common.conflict_arguments() } else { Vec::new() });
         words.map(|word| format!(" {word}")).collect()
     }
 

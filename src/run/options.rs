@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args};
 use clap_complete::engine::ArgValueCandidates;
+use skep_base::words::typed_word;
 use skep_exec::download::Mode;
 use skep_inventory::DEFAULT_PATH;
 use skep_inventory::model::NodeName;
@@ -92,6 +93,16 @@ impl Common {
     pub(crate) fn printer(&self) -> Printer {
         let printer = Printer::new(self.quiet, self.verbose > 0, self.json);
         if self.logs() { printer.without_live_lines() } else { printer }
+    }
+
+    /// The options of [`Conflicts`], as the user has to type them again.
+    pub(crate) fn conflict_arguments(&self) -> Vec<String> {
+        let option = |name: &str, value: &str| format!("{name} {}", typed_word(value));
+        let retries = self.updates.retry_image.iter().map(|service| option("--retry-image", service));
+        let kept = self.winners.keep.iter().map(|path| option("--keep", &path.to_string_lossy()));
+        let replaced =
+            self.winners.overwrite.iter().map(|path| option("--overwrite", &path.to_string_lossy()));
+        retries.chain(kept).chain(replaced).collect()
     }
 
     /// Whether the debug log goes to standard error.

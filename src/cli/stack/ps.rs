@@ -81,8 +81,9 @@ fn print_tasks(mut tasks: Vec<&Task>, observed: &SwarmSnapshot, printer: &Printe
     let node_of = |task: &Task| observed.member_of(task).map_or("", Member::name);
     let hostname_of = |task: &Task| observed.member_of(task).map_or("", Member::hostname);
     tasks.sort_by_key(|task| {
-        let made = task.created();
-        (name_of(task), node_of(task), std::cmp::Reverse(made))
+        // A global service has one task on each node. The task of a slot may move.
+        let place = if task.slot().is_some() { "" } else { node_of(task) };
+        (name_of(task), place, std::cmp::Reverse(task.created()))
     });
     let mut table = Table::new(&["task", "node", "state", "since", "image", "error"]);
     for task in &tasks {

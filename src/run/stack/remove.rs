@@ -1,6 +1,7 @@
 //! `skep stack rm`.
 
 use futures_util::future::try_join_all;
+use skep_base::words::list;
 use skep_docker::{Service, SwarmSnapshot};
 use skep_event::Command;
 use skep_gate::{Allowed, Decision, Origin, StackChange};
@@ -61,6 +62,13 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
     let remove = async |change| execute::executor(&connections, &manager, change, START_LIMIT).remove().await;
     let others_run = try_join_all(changes.iter().map(remove)).await?;
     Box::pin(supply::remove(connections, removed.iter().map(Service::spec), &swarm)).await;
+    let listed = Vec::from_iter(stacks.iter().filter(|stack| inventory.stack(stack).is_some()));
+    if !is_idle && !listed.is_empty() {
+        flow.run.note(&format!(
+            "`skep up` deploys {} again, unless you remove it from `stacks` in the inventory",
+            list(&listed)
+        ));
+    }
     Ok(flow.end_on_swarm(exit::of(!others_run.contains(&false)), None).await)
 }
 

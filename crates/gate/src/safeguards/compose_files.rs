@@ -21,7 +21,10 @@ pub(super) fn warn_of_data(Draft { deployment, swarm, change }: &Draft<'_>, verd
     let specs = deployment.specs();
     let work = &change.planned.work;
     let mount_points: Vec<_> = facts.disks().map(|(node, disk)| (node.clone(), disk.at.clone())).collect();
-    verdict.warnings.extend(folders::warning(specs.iter(), inventory));
+    // A folder that is not sent has a path of this computer, which no rule of the backups should name.
+    if facts.files.unsent.is_empty() {
+        verdict.warnings.extend(folders::warning(specs.iter(), inventory));
+    }
     verdict.warnings.extend(rules::warnings(&specs, swarm, inventory));
     verdict.warnings.extend(share_users::warnings(work, &swarm.members, &inventory.shares));
     verdict.warnings.extend(disks::warnings(work, &swarm.members, inventory, &mount_points));

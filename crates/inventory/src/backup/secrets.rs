@@ -6,9 +6,11 @@ use std::path::Path;
 use secrecy::{ExposeSecret, SecretString};
 use skep_agent::host::Fault;
 use skep_base::encoding;
+use skep_base::words::typed_word;
 
 use super::{Backup, BackupTarget};
 use crate::external_shares::slow_hash;
+use crate::secret::SecretSource;
 
 /// What nodes need to open their repositories.
 #[derive(Debug, Clone)]
@@ -71,12 +73,22 @@ impl Backup {
                 "" => Err(UnreadSecret::Wrong(fault(&"it has only blanks"))),
                 password => Ok(password.into()),
             },
-            Err(error) if error.is_missing() => Err(UnreadSecret::Missing(
-                fault(&error).help("for new backups, make one: `head -c 24 /dev/urandom | base64`"),
-            )),
+            Err(error) if error.is_missing() => {
+                Err(UnreadSecret::Missing(fault(&error).help(how_to_make(&self.password))))
+            }
             Err(error) => Err(UnreadSecret::Wrong(fault(&error))),
         }
     }
+}
+
+/// The help if the password of the backups is missing.
+fn how_to_make(password: &SecretSource) -> String {
+    const RANDOM: &str = "head -c 24 /dev/urandom | base64";
+    let command = match password {
+        SecretSource::File(path) => format!("(umask 077; {RANDOM} >{})", typed_word(&path.to_string_lossy())),
+        SecretSource::Env(_) | SecretSource::Command(_) => RANDOM.to_owned(),
+    };
+    format!("for new backups, make one: `{command}`")
 }
 
 pub(crate) fn credentials(path: &Path, target: &BackupTarget) -> Result<String, UnreadSecret> {

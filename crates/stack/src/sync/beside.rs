@@ -104,7 +104,7 @@ const HELP_IF_MISSING: &str = "put that file beside the compose file; data belon
 fn is_data() -> Finding {
     advice(
         "a folder that a service can write to has data, so skep does not send it",
-        "add `:ro` if the service only reads it; else use a volume, a share, or the absolute path of a node",
+        "add `:ro` if the service only reads it; else use a volume, a share, the absolute path of a node, or `compose_on` in the inventory",
     )
 }
 
