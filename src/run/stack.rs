@@ -1,5 +1,6 @@
 //! Deploys stacks: reads their files, compares, asks, deploys, waits.
 
+mod afterwards;
 pub(crate) mod candidates;
 pub(crate) mod compose;
 pub(crate) mod containers;

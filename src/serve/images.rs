@@ -25,7 +25,7 @@ use skep_stack::ledger::{ImageRecord, ImageState, Ledger};
 use skep_stack::login::Logins;
 use skep_stack::placement::eligible;
 use skep_stack::plan::Resolved;
-use skep_stack::replaced_images;
+use skep_stack::{replaced_images, stopped_update};
 use skep_view::report;
 
 use self::tags::Followed;
@@ -117,6 +117,9 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     }
     reconciler.note(|ledger| ledger.images = records.clone()).await?;
     let mut code = exit::of(found.unknown.is_empty());
+    if reconciler.scope.again {
+        code = code.max(name_stopped_updates(reconciler, &observed, &records));
+    }
     unpinned.iter().for_each(|why| reconciler.say(why));
     let mut delays: Vec<_> =
         found.unknown.iter().map(|unknown| unknown.message.clone()).chain(unpinned).collect();
@@ -135,6 +138,22 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         reconciler.note(|ledger| ledger.unchecked = why.clone().map(|why| (now, why))).await?;
     }
     Ok(code)
+}
+
+/// Says which failed updates get no other try. Returns the exit code.
+fn name_stopped_updates(
+    reconciler: &Reconciler,
+    swarm: &SwarmSnapshot,
+    records: &BTreeMap<String, ImageRecord>,
+) -> u8 {
+    let mut code = exit::OK;
+    for (name, record) in records.iter().filter(|(_, record)| matches!(record.state, ImageState::Failed(_))) {
+        if let Some(help) = swarm.service(name).and_then(|service| stopped_update::help(service, record)) {
+            reconciler.say(&format!("{name}: its update has stopped; {help}"));
+            code = exit::FAILED;
+        }
+    }
+    code
 }
 
 /// The services with a rule whose tags have a version.
@@ -228,14 +247,16 @@ impl Case {
         } else {
             service.previous().is_some_and(has) && service.rollback().is_some()
         };
+        // Another update would make the failing version the previous one too, and leave no way back.
+        let again = self.again && !has(service.spec());
         match tried {
             // The update was over and well, so a rollback is the choice of the user.
             Some(ImageState::Deployed) if !has_failed || !has(service.spec()) => Some(ImageState::Deployed),
             _ if has(service.spec()) && !has_failed => Some(ImageState::Deployed),
             _ if self.rule == ImageRule::Tell => Some(ImageState::Available),
-            Some(failed @ ImageState::Failed(_)) if !self.again => Some(failed.clone()),
+            Some(failed @ ImageState::Failed(_)) if !again => Some(failed.clone()),
             // A look was killed before it could record this, or the update was not one of `skep serve`.
-            _ if has_failed && !self.again => {
+            _ if has_failed && !again => {
                 Some(ImageState::Failed("its update was rolled back or stopped".to_owned()))
             }
             _ => (!self.may_change).then_some(ImageState::Waiting),
@@ -306,7 +327,7 @@ async fn update_all(
             Err(why) => Err(why),
         };
         if let Err(why) = updated {
-            reconciler.say(&format!("{}: {why}; skep does not try this image again", service.name()));
+            reconciler.say(&format!("{}: {why}; later polls do not try this image again", service.name()));
             (record.state, code) = (ImageState::Failed(why), code.max(exit::FAILED));
         }
         reconciler
@@ -448,6 +469,8 @@ mod tests {
             Some(Failed(_))
         ));
         assert_eq!(Case { again: true, ..case }.state(&back.clone().into(), "new", Some(&failed)), None);
+        let stopped = service("app:1@new", "app:1@old", "paused").into();
+        assert_eq!(Case { again: true, ..case }.state(&stopped, "new", Some(&failed)), Some(failed.clone()));
         assert_eq!(
             Case { again: true, ..case }.state(&back.clone().into(), "new", Some(&Deployed)),
             Some(Deployed)

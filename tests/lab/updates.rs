@@ -14,6 +14,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_backs_up_before_an_update_and_one_command_goes_back", run),
         ("each_update_by_hand_has_a_way_back_that_lasts", by_hand),
         ("settings_go_back_with_the_data_and_a_failure_brings_no_bad_image", with_settings),
+        ("an_image_stays_back_in_an_imported_project_and_behind_a_second_rollback", of_an_imported_project),
+        ("a_way_back_says_what_it_leaves_out", with_later_changes),
         ("an_update_has_a_way_back_after_a_loss_and_in_a_rescue", with_lost_nodes),
         ("serve_waits_for_a_least_age_and_names_newer_tags", with_age_and_news),
         ("serve_backs_up_a_project_before_its_update", of_a_project),
@@ -282,6 +284,99 @@ backup: {{to: nodes, password: {{file: backup.password}}}}\n"
     assert_eq!(bench.on("n2", in_tasks), "1 1 1 precious\n".repeat(2));
 }
 
+/// The sections of an inventory with the lab's registry and with backups.
+fn with_backups(bench: &Bench) -> String {
+    format!(
+        "engine: {{options: {{insecure-registries: ['{}:5002']}}}}
+backup: {{to: nodes, password: {{file: backup.password}}}}\n",
+        bench.address(NAS)
+    )
+}
+
+/// Its containers were started by hand, so its first version has no digest.
+fn of_an_imported_project() {
+    let bench = &lab("imported", None);
+    let stack = STACK.replace("IMAGE", &format!("{}:5002/app:latest", bench.address(NAS)));
+    let project = Vec::from_iter(stack.lines().filter(|line| !line.contains("deploy:"))).join("\n");
+    let runs = || bench.on("n2", "docker exec shed-db-1 sh -c 'echo $V'");
+    publish(bench, "latest", "1");
+    bench.inventory(&NODES, &with_backups(bench));
+    skep(bench, "up").exits(0);
+    bench.on("n2", "apt-get update -q && apt-get install -qy --no-install-recommends docker-compose");
+    bench.on("n2", &format!("mkdir /srv/shed; cd /srv/shed; cat >compose.yml <<'END'\n{project}\nEND"));
+    bench.on("n2", "cd /srv/shed; docker compose up -d");
+    skep(bench, "stack import shed --compose").exits(0);
+    skep(bench, "up").exits(0);
+
+    publish(bench, "latest", "2");
+    skep(bench, "up --pull").exits(0);
+    assert_eq!(runs(), "2\n");
+    skep(bench, "image ls").exits(0).prints("a rollback of shed_db");
+    skep(bench, "image prune").exits(0);
+    skep(bench, "stack rollback shed").exits(0);
+    skep(bench, "up --pull").exits(0).prints("--retry-image shed_db").never("matches its files");
+    assert_eq!(runs(), "1\n");
+
+    publish(bench, "latest", "3");
+    skep(bench, "up --pull").exits(0);
+    publish(bench, "latest", "bad");
+    skep(bench, "up --pull").exits(1);
+    skep(bench, "stack rollback shed db --data").exits(0);
+    assert_eq!(runs(), "3\n");
+    skep(bench, "stack rollback shed").exits(0);
+    assert_eq!(runs(), "1\n");
+    skep(bench, "up --pull").exits(0).prints("--retry-image shed_db");
+    assert_eq!(runs(), "1\n");
+}
+
+/// Rows are written between two tries of an update, and a restart comes between an update and its rollback.
+fn with_later_changes() {
+    let bench = &lab("later", None);
+    let write = |tag: &str| {
+        let stack = STACK.replace("IMAGE", &format!("{}:5002/app:{tag}", bench.address(NAS)));
+        fs::write(bench.file("web.yml"), stack.replace("LABELS", "")).unwrap();
+    };
+    ["1", "2", "bad"].into_iter().for_each(|version| publish(bench, version, version));
+    bench.inventory(&NODES, &(with_backups(bench) + "stacks: {web: {files: [web.yml]}}\n"));
+    write("1");
+    skep(bench, "up").exits(0);
+
+    write("bad");
+    skep(bench, "up").exits(1).says("stack rollback web_db` goes back to its last version");
+    skep(bench, "stack rollback web_db").exits(0);
+    write_page(bench, "n2", "between");
+    bench.skep(&["up", "--pull", "--retry-image", "web_db"]).says("up --pull --retry-image web_db --yes");
+    skep(bench, "up --retry-image web_db").exits(1).prints("web_db has tried this image before");
+    let printed =
+        skep(bench, WAY_BACK).exits(0).prints("also loses what was written between the tries").stdout;
+    shows(bench, "n2", "web_db", "first");
+    let advice = printed.split('`').find_map(|part| part.strip_prefix("skep volume restore ")).unwrap();
+    skep(bench, &format!("volume restore {advice}")).exits(0);
+    shows(bench, "n2", "web_db", "between");
+
+    write("2");
+    skep(bench, "up").exits(0);
+    skep(bench, "stack restart web").exits(0);
+    skep(bench, "stack rollback web").exits(1).says("the last change of web_db was a restart");
+    skep(bench, WAY_BACK).exits(0);
+    shows(bench, "n2", "web_db", "between");
+    two_bad_tags(bench, &write);
+}
+
+/// The previous version is the first of them, so a rollback does not help.
+fn two_bad_tags(bench: &Bench, write: &dyn Fn(&str)) {
+    ["worse", "worst"].into_iter().for_each(|tag| publish(bench, tag, "bad"));
+    write("worse");
+    skep(bench, "up").exits(1);
+    write("worst");
+    skep(bench, "up").exits(1).never("goes back to its last version");
+    skep(bench, "stack rollback web_db").exits(1);
+    skep(bench, "status").exits(1).never("go back: ");
+    write("1");
+    skep(bench, "up").exits(0);
+    skep(bench, "stack rm web").exits(0).says("`skep up` deploys web again");
+}
+
 /// The way back from a second target, and after the deployment of a rescue.
 fn with_lost_nodes() {
     let bench = &lab("losses", None);
@@ -386,7 +481,11 @@ fn by_tag(bench: &Bench) {
     });
     skep(bench, "serve now").exits(1);
     assert_eq!(bench.on("n2", "cat /var/lib/docker/volumes/web_db/_data/page"), "by-bad\n");
-    skep(bench, "status").prints(&format!("`skep {WAY_BACK}`"));
+    skep(bench, "status").prints(&format!("`skep {WAY_BACK}`")).never("`skep serve now` tries again");
+    let previous = || bench.on("n1", "docker service inspect web_db -f '{{json .PreviousSpec}}'");
+    let good = previous();
+    skep(bench, "serve now").exits(1).prints("`skep stack rollback web_db` goes back");
+    assert_eq!(previous(), good);
     skep(bench, WAY_BACK).exits(0);
     shows(bench, "n2", "web_db", "precious");
     write_page(bench, "n2", "later");

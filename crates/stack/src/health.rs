@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use skep_base::words::count;
-use skep_docker::{Member, Service, SwarmSnapshot, Task, TaskState};
+use skep_docker::{Member, Service, SwarmSnapshot, Task, TaskState, UpdateState};
 use skep_plan::cluster::{AVAILABILITY_LABEL, Finding, NextCommand};
 
 use super::jobs::Job;
@@ -163,6 +163,12 @@ impl Assessment {
                 "if the login of its registry has changed, `skep up` or a deployment sends the new one";
             return format!("{help}; otherwise, {}", self.health.general_help());
         }
+        if matches!(self.cause, Cause::UpdateStopped { stop: Stop::RollbackPaused, .. })
+            && self.cause.missing_path().is_none()
+        {
+            return "its previous version fails too; deploy its file with the last version that has worked"
+                .to_owned();
+        }
         let cure = match self.cause.missing_path() {
             Some(MissingPath::Device) => "connect that device to the node of the task",
             Some(MissingPath::FileOrFolder) => CREATE_THE_PATH,
@@ -255,8 +261,10 @@ impl Replicas<'_> {
 
     /// Why the update does not go on. It waits for each new task to start or fail, and a node that is down reports neither.
     fn stop(&self) -> Option<Stop> {
-        if self.service.update().is_paused() {
-            return Some(Stop::Paused);
+        match self.service.update() {
+            UpdateState::Paused => return Some(Stop::Paused),
+            UpdateState::RollbackPaused => return Some(Stop::RollbackPaused),
+            _ => {}
         }
         let is_awaited =
             |task: &Task| self.is_updating() && self.is_of_update(task) && task.state() != TaskState::Running;

@@ -8,6 +8,7 @@ use skep_plan::cluster::{Cause, Finding, Severity};
 use crate::compose::Document;
 use crate::convert::Stack;
 use crate::image::{Image, without_digest};
+use crate::ledger::Ledger;
 use crate::plan::{Images, Options};
 use crate::project::images;
 
@@ -40,6 +41,24 @@ pub fn is_rejected(rejected: &str, wanted: &str) -> bool {
         [Some(bad), Some(own)] => bad == own,
         _ => have_same_tag(rejected, wanted),
     }
+}
+
+/// Whether an image that runs, or has run, is the `rejected` one. Its tag alone does not say that: a service that was
+/// started by hand has no digest, and a rollback gives it that very image again.
+pub fn has_run_rejected(rejected: &str, image: &str) -> bool {
+    let is_exact = |name| Image::read(name).exact_digest().is_some();
+    is_rejected(rejected, image) && (is_exact(image) || !is_exact(rejected))
+}
+
+/// Whether a rollback that takes the image `lost` from a service goes back beyond an update that has failed and was
+/// taken back. That image stays the rejected one, because it is the newer one, which the files lead to.
+pub fn goes_back_further(ledger: &Ledger, service: &str, lost: &str) -> bool {
+    let Some(rejected) = ledger.rejected.get(service) else { return false };
+    let is_from_serve = ledger
+        .images
+        .get(service)
+        .is_some_and(|newest| Image::read(lost).exact_digest().as_ref() == Some(&newest.digest));
+    ledger.failed_images.get(service) == Some(rejected) && !is_from_serve
 }
 
 impl TakenBack {
@@ -110,7 +129,7 @@ impl TakenBack {
     /// None if the service may get the `wanted` image.
     fn refusal(&self, service: &str, wanted: &str, running: &str) -> Option<Finding> {
         let bad = self.bad_image(service)?;
-        if wanted == running || !is_rejected(bad, wanted) || is_rejected(bad, running) {
+        if wanted == running || !is_rejected(bad, wanted) || has_run_rejected(bad, running) {
             return None;
         }
         let name = Image::read(&without_digest(wanted)).familiar();
@@ -129,6 +148,7 @@ impl TakenBack {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ledger::ImageRecord;
 
     fn keeps(bad: &str, wanted: &str, running: &str) -> bool {
         let taken_back =
@@ -147,11 +167,29 @@ mod tests {
     }
 
     #[test]
+    fn a_failed_image_stays_rejected_unless_a_later_one_is_taken_back() {
+        let of_db = |image: &str| Rejected::from([("web_db".to_owned(), image.to_owned())]);
+        let mut ledger = Ledger {
+            rejected: of_db("app@sha256:b"),
+            failed_images: of_db("app@sha256:b"),
+            ..Ledger::default()
+        };
+        assert!(goes_back_further(&ledger, "web_db", "app@sha256:a"));
+        let newest =
+            ImageRecord::of("app", "sha256:c", None, Default::default(), jiff::Timestamp::UNIX_EPOCH);
+        ledger.images.insert("web_db".to_owned(), newest);
+        assert!(!goes_back_further(&ledger, "web_db", "app@sha256:c"), "`skep serve` has deployed it since");
+        ledger.failed_images = of_db("app@sha256:d");
+        assert!(!goes_back_further(&ledger, "web_db", "app@sha256:d"), "it has failed since");
+    }
+
+    #[test]
     fn only_the_very_image_stays_back() {
         assert!(keeps("app:2@sha256:b", "app:2@sha256:b", "app:1@sha256:a"));
         assert!(keeps("app:2@sha256:b", "app:latest@sha256:b", "app:latest@sha256:a"));
         assert!(keeps("app:2@sha256:b", "app:2", "app:1@sha256:a"), "the registry does not answer");
         assert!(keeps("app:2", "app:2@sha256:b", "app:1@sha256:a"), "an older skep has noted only the tag");
+        assert!(keeps("app:2@sha256:b", "app:2@sha256:b", "app:2"), "it was started by hand");
         assert!(!keeps("app:2@sha256:b", "app:2@sha256:c", "app:1@sha256:a"), "a corrected release");
         assert!(!keeps("app:2@sha256:b", "app:3@sha256:c", "app:1@sha256:a"));
         assert!(!keeps("app:2@sha256:b", "app:2@sha256:b", "app:2@sha256:b"), "it runs again");

@@ -21,7 +21,7 @@ use skep_stack::taken_back::{BACKED_UP, WAY_BACK};
 use skep_stack::{pins, tags};
 
 use super::catalog::is_copied;
-use super::{ADD_BACKUP, Catalog, step};
+use super::{ADD_BACKUP, Catalog, later_tries, step};
 
 /// With the value `false`, a service is updated without a backup.
 pub const LABEL: &str = "skep.backup-before-update";
@@ -104,9 +104,7 @@ impl Precaution {
                 Job::BeforeUpdate(self.service.clone(), image.clone(), self.volumes.clone())
             }
             // Under the service's own name, such backups would push the good ones out.
-            _ => {
-                Job::BeforeUpdate(format!("{} (failing)", self.service), String::new(), self.volumes.clone())
-            }
+            _ => Job::BeforeUpdate(later_tries::failing(&self.service), String::new(), self.volumes.clone()),
         }
     }
 }
@@ -121,6 +119,8 @@ pub fn skipped_update(service: &str, saved: &Saved<'_>, running: &str, previous:
     let [skipped, gets] = [previous, saved.image].map(without_digest);
     let message = if [running, saved.image].contains(&previous) {
         return None;
+    } else if saved.image == running && gets == skipped {
+        format!("{service} has its old image of {gets} again, so it gets the data from before the newer one")
     } else if saved.image == running || (gets == without_digest(running) && gets != skipped) {
         format!("{service} has gone back to {gets} already, so it gets the data from before it ran {skipped}")
     } else {
@@ -157,6 +157,13 @@ pub fn announce(precautions: Vec<Precaution>, layout: &Layout, plan: &mut StackP
         let change = |key: &str, text| Change { key: key.to_owned(), before: None, after: Some(text) };
         line.changes.push(change(BACKED_UP, list(volumes)));
         line.changes.extend(precaution.way_back().map(|command| change(WAY_BACK, command)));
+        if precaution.is_retry && precaution.way_back().is_some() {
+            let message = format!(
+                "{service} has tried this image before, so the way back leads to the data from before that"
+            );
+            plan.warnings
+                .push(advice(message, "`skep volume restore` can also take the backup that is made now"));
+        }
     }
     precautions
 }

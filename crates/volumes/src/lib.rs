@@ -12,6 +12,7 @@ pub mod failing;
 pub mod folders;
 mod generations;
 mod hold;
+pub mod later_tries;
 pub mod left_behind;
 pub mod listing;
 pub mod lost_data;

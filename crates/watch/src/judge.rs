@@ -74,7 +74,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     swarm.iter().for_each(|swarm| data::add(&mut problems, input, swarm));
     problems
         .extend(swarm.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
-    problems.extend(services::of_serve(view, input.ledger, input.at));
+    problems.extend(services::of_serve(view, swarm.unwrap_or(&unknown), input.ledger, input.at));
     swarm.iter().for_each(|swarm| services::compare_with_commit(&mut problems, input.ledger, swarm));
     swarm.iter().for_each(|swarm| standby::add(&mut problems, input, swarm));
     problems.extend(old_backup(view, input.at));

@@ -7,9 +7,12 @@ use skep_agent::host::Fault;
 use skep_docker::StoredImage;
 use skep_docker::SwarmSnapshot;
 use skep_engine::{Api, Error};
+use skep_exec::apply::project::Compose;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
+use skep_stack::compose::{Document, Note};
 use skep_stack::image_store::Stored;
+use skep_stack::project::images;
 
 use super::{ask_engines, free, stored};
 use crate::run::nodes::connections::Connections;
@@ -34,6 +37,17 @@ impl NodeImages {
     pub(crate) fn unused(&self) -> impl Iterator<Item = &Stored> {
         self.images.iter().filter(|listed| listed.needed_by.is_empty()).map(|listed| &listed.image)
     }
+
+    /// An image that a container has had before skep took it over may have no name that a registry knows.
+    fn keep_for_rollbacks(&mut self, previous: &[Document]) {
+        for Listed { image, needed_by } in self.images.iter_mut().filter(|listed| listed.needed_by.is_empty())
+        {
+            let own = std::slice::from_ref(&*image);
+            let services = previous.iter().flat_map(Document::services);
+            let users = services.filter(|service| images::remembered(*service, own).is_some());
+            needed_by.extend(users.map(|service| format!("a rollback of {}", service.name())));
+        }
+    }
 }
 
 pub(crate) async fn list(
@@ -48,7 +62,31 @@ pub(crate) async fn list(
             free: free(session, api).await,
         })
     };
-    ask_engines(connections, |node| connections.run.choices.includes(node), ask).await
+    let mut nodes = ask_engines(connections, |node| connections.run.choices.includes(node), ask).await;
+    let has_projects =
+        |node: &NodeName| nodes.get(node).is_some_and(Result::is_ok) && !projects_on(swarm, node).is_empty();
+    let read = async |session: &HostSession| previous_versions(session, swarm).await;
+    for (node, versions) in connections.on_nodes(has_projects, read).await {
+        match (versions, nodes.get_mut(&node)) {
+            (Ok(versions), Some(Ok(has))) => has.keep_for_rollbacks(&versions),
+            (Err(fault), Some(answer)) => *answer = Err(fault),
+            _ => {}
+        }
+    }
+    nodes
+}
+
+fn projects_on(swarm: &SwarmSnapshot, node: &NodeName) -> Vec<Note> {
+    swarm.members.iter().filter(|member| member.name() == node.0).flat_map(Note::on_member).collect()
+}
+
+/// The versions to which a rollback takes the projects of a node.
+async fn previous_versions(session: &HostSession, swarm: &SwarmSnapshot) -> Result<Vec<Document>, Fault> {
+    let mut versions = Vec::new();
+    for Note { name, .. } in projects_on(swarm, session.node()) {
+        versions.extend(Box::pin(Compose::new(session, &name).read(&[])).await?.previous);
+    }
+    Ok(versions)
 }
 
 /// What a removal has done on a node.

@@ -4,14 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use skep_docker::Member;
-use skep_docker::SwarmSnapshot;
+use skep_docker::{Member, SwarmSnapshot};
 use skep_event::{Command, Event};
-use skep_exec::apply::stack::change::task_files;
 use skep_exec::apply::stack::{self, Contents, Manager, Resolve};
 use skep_gate::deployment::{Deployment, DeploymentFacts};
-use skep_gate::{Allowed, Origin, StackChange, anonymous};
-use skep_inventory::model::NodeName;
+use skep_gate::{Allowed, Origin, StackChange};
 use skep_plan::plan::layout::Layout;
 use skep_stack::convert::{Service, Stack};
 use skep_stack::jobs::cronjob;
@@ -21,11 +18,11 @@ use skep_volumes::before_update::{Precaution, announce, only_copied};
 use skep_stack::addresses;
 use skep_stack::load::Project;
 use skep_stack::login::Logins;
-use skep_stack::plan::{Options, Planned, StackPlan, Versions, of_stack};
+use skep_stack::plan::{Options, StackPlan, Versions, of_stack};
 use skep_stack::plugins::{Plugin, missing};
 use skep_stack::sync::findings;
 use skep_stack::sync::services::{Delivery, ServiceFiles};
-use skep_view::report::{Cue, Level, finding};
+use skep_view::report::Cue;
 
 use crate::run::failure::Failure;
 use crate::run::image::resolve::{Found, Question};
@@ -40,8 +37,8 @@ use crate::run::stack::compose::{self, select};
 use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::turn::Turn;
 use crate::run::stack::{
-    folders, hosts, labels, new_entry, permissions, plugins, project, served, share_volumes, switch,
-    taken_back,
+    afterwards, folders, hosts, labels, new_entry, permissions, plugins, project, served, share_volumes,
+    switch, taken_back,
 };
 use crate::run::volume::before_update::{self, IfBackupFails};
 use crate::run::volume::standby;
@@ -457,6 +454,7 @@ async fn deploy_to_swarm(
     }
     if !went_well {
         Box::pin(sync::deployment::take_back(connections, manager, &planned.work)).await?;
+        Box::pin(afterwards::name_rollbacks(connections, manager, planned)).await;
         Box::pin(before_update::after_failure(connections, manager, precautions)).await;
     }
     labels::note_folders(flow.connections(), &shown.labels).await;
@@ -483,7 +481,8 @@ async fn deploy_to_swarm(
         let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
         image::replaced::remove(flow.connections(), &updated, before, &observed).await;
         Box::pin(standby::prepare(connections, manager)).await;
-        warn_of_anonymous(flow.connections(), planned, &observed).await;
+        afterwards::warn_of_anonymous(connections, planned, &observed).await;
+        afterwards::warn_of_moves(connections, planned, (before, &observed));
         let floating = flow.run.inventory.floating().iter().map(|one| one.socket()).collect();
         let each = of_stack(&observed.services, &wanted.name).map(|service| {
             (service.name().to_owned(), addresses::with_floating(service, &observed, &floating))
@@ -494,18 +493,4 @@ async fn deploy_to_swarm(
         }
     }
     Ok(went_well)
-}
-
-/// Images declare most anonymous volumes, so those of a new service are only known when it runs.
-async fn warn_of_anonymous(connections: Connections<'_>, planned: &Planned, swarm: &SwarmSnapshot) {
-    let new: Vec<_> =
-        planned.work.iter().filter(|work| work.running.is_none()).map(|work| work.name()).collect();
-    let first_node = |name: &&str| swarm.runs_on(swarm.service(name)?).into_iter().map(Member::name).min();
-    let nodes = new.iter().filter_map(first_node).map(NodeName::from).collect();
-    let found = task_files(&connections, &new, &nodes).await.into_values().flat_map(|files| files.anonymous);
-    let found = found.filter(|it| !planned.work.iter().any(|work| anonymous::is_kept(it, &work.spec)));
-    let lines = found.map(|it| {
-        finding(Level::Warning, &anonymous::of_new(&it), connections.run.common.printer().stderr())
-    });
-    BTreeSet::from_iter(lines).iter().for_each(|line| connections.run.note(line));
 }

@@ -1,10 +1,13 @@
 //! `skep stack rollback` and `skep stack restart`: change services without their files.
 
+use skep_base::words::list;
 use skep_docker::{Service, Spec};
 use skep_event::Command;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_gate::{Origin, StackChange};
+use skep_plan::cluster::Finding;
 use skep_plan::plan::layout::Layout;
+use skep_stack::compare::compare_services;
 use skep_stack::plan::ServiceChange;
 use skep_stack::sync::labels::FileLabel;
 
@@ -28,7 +31,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     let inventory = load_without_files(common)?;
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRollback).await?;
     let services = match select::find(&inventory, &swarm, &arguments.stack, &arguments.services)? {
-        Chosen::Services(services) => services.into_iter(),
+        Chosen::Services(services) => services,
         Chosen::Project(project) => {
             let version = rollback::previous_version(&project, &project.read(flow.connections()).await?)?;
             let deploy = rollback::deploy(
@@ -43,7 +46,20 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
             return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
         }
     };
-    let change = StackChange::replace(services.filter_map(|it| Some((it, earlier_version(it)?))), &swarm);
+    let (restarted, others): (Vec<_>, Vec<_>) = services.into_iter().partition(|it| was_only_restarted(it));
+    let change =
+        StackChange::replace(others.into_iter().filter_map(|it| Some((it, earlier_version(it)?))), &swarm);
+    if !restarted.is_empty() {
+        let names = list(&Vec::from_iter(restarted.iter().map(|service| service.name())));
+        let message = format!(
+            "the last change of {names} was a restart, and the swarm keeps no version from before it"
+        );
+        let help = "deploy the older file; to go back past an update with its data, add `--data`";
+        if change.planned.work.is_empty() {
+            return Err(Failure::failed(message).help(help));
+        }
+        flow.run.warn(&Finding::warning(message).remedy(help));
+    }
     if change.planned.work.is_empty() {
         let failure =
             Failure::failed(format!("no chosen service of `{}` has a previous version", arguments.stack));
@@ -85,6 +101,13 @@ fn image_change(work: &ServiceChange) -> Option<ImageChange> {
         loses: Some(loses),
         gets,
     })
+}
+
+/// Whether a rollback would only restart the service again. A spread is a restart too.
+fn was_only_restarted(service: &Service) -> bool {
+    let Some(previous) = service.previous() else { return false };
+    previous.template().restarts() != service.spec().template().restarts()
+        && compare_services(service.spec(), previous, &Default::default()).changes.is_empty()
 }
 
 /// A stop or a start is not a version to go back from.

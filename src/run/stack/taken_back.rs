@@ -7,7 +7,7 @@ use skep_exec::apply::stack::Manager;
 use skep_plan::cluster::Finding;
 use skep_stack::ledger::{ImageState, Ledger};
 use skep_stack::plan::StackPlan;
-use skep_stack::taken_back::{Rejected, TakenBack, is_rejected};
+use skep_stack::taken_back::{Rejected, TakenBack, goes_back_further, has_run_rejected};
 
 use super::select;
 use crate::run::failure::Failure;
@@ -50,13 +50,15 @@ pub(crate) async fn note(manager: &Manager, changes: &[ImageChange]) -> Result<(
                 record.state = ImageState::Deployed;
             }
             let lost = loses.clone().or_else(|| ledger.failed_images.get(service).cloned());
-            let is_undone =
-                loses.is_some() && ledger.rejected.get(service).is_some_and(|bad| is_rejected(bad, gets));
+            let is_undone = loses.is_some()
+                && ledger.rejected.get(service).is_some_and(|bad| has_run_rejected(bad, gets));
             if is_undone {
                 ledger.rejected.remove(service);
             } else if let Some(image) = lost {
                 ledger.note_try(service, &image, Timestamp::now());
-                ledger.rejected.insert(service.clone(), image);
+                if !goes_back_further(ledger, service, &image) {
+                    ledger.rejected.insert(service.clone(), image);
+                }
             }
         }
     };

@@ -63,6 +63,8 @@ pub(crate) enum Progress {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Stop {
     Paused,
+    /// The version that it has gone back to fails too.
+    RollbackPaused,
     /// These nodes went down with a new task.
     NodesDown(Vec<String>),
 }
@@ -189,7 +191,7 @@ impl fmt::Display for Progress {
 impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Paused => f.write_str("the update was stopped"),
+            Self::Paused | Self::RollbackPaused => f.write_str("the update was stopped"),
             Self::NodesDown(nodes) => write!(f, "{} went down, so the update hangs", list(nodes)),
         }
     }

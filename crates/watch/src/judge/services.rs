@@ -8,6 +8,7 @@ use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity};
 use skep_plan::plan::serve::UNIT;
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_stack::ledger::{ImageState, Ledger, Standing};
+use skep_stack::stopped_update;
 use skep_stack::troubles::Troubles;
 use skep_stack::writers::Writers;
 
@@ -62,7 +63,12 @@ fn kind(health: &ServiceHealth) -> ProblemKind {
     }
 }
 
-pub(super) fn of_serve(view: &ClusterView<'_>, ledger: &Ledger, now: Timestamp) -> Vec<Problem> {
+pub(super) fn of_serve(
+    view: &ClusterView<'_>,
+    swarm: &SwarmSnapshot,
+    ledger: &Ledger,
+    now: Timestamp,
+) -> Vec<Problem> {
     const AGAIN: &str = "`skep serve log` shows more; `skep serve now` tries again";
     let first_line = |text: &str| text.lines().next().unwrap_or_default().to_owned();
     let on = view.inventory.serve.iter().flat_map(|serve| &serve.policy.on);
@@ -94,7 +100,11 @@ pub(super) fn of_serve(view: &ClusterView<'_>, ledger: &Ledger, now: Timestamp) 
     let images = ledger.images.iter().filter_map(|(service, record)| {
         let ImageState::Failed(why) = &record.state else { return None };
         let message = format!("{service}: {} has a newer image, but {}", record.image, first_line(why));
-        Some((Subject::Service(service.clone()), Finding::new(&[], message, AGAIN)))
+        let help = swarm.service(service).and_then(|own| stopped_update::help(own, record));
+        Some((
+            Subject::Service(service.clone()),
+            Finding::new(&[], message, help.as_deref().unwrap_or(AGAIN)),
+        ))
     });
     let all = stopped.chain(whole).chain(images);
     all.map(|(subject, finding)| Problem::new(ProblemKind::DeployFailed, subject, finding)).collect()

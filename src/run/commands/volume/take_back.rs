@@ -15,12 +15,12 @@ use skep_stack::image_needs::{Need, Needs};
 use skep_stack::plan::of_stack;
 use skep_stack::project::{earlier, images};
 use skep_stack::sync::labels::FileLabel;
-use skep_volumes::Catalog;
 use skep_volumes::before_update::{
     Saved, last_well, skipped_update, version_with, with_earlier_image, with_images,
 };
 use skep_volumes::restore::{self, Restore, Route};
 use skep_volumes::snapshots::{Listed, Moment};
+use skep_volumes::{Catalog, later_tries};
 
 use crate::run::exit::Halt;
 use crate::run::failure::Failure;
@@ -303,7 +303,9 @@ async fn restore_plan(
             chosen.push(backup(&mut backups, catalog, saved).await);
         }
     }
-    restore::plan(catalog, &wanted, chosen)
+    let mut plan = restore::plan(catalog, &wanted, chosen);
+    plan.warn(saved.iter().filter_map(|(service, saved)| later_tries::warning(catalog, service, saved)));
+    plan
 }
 
 /// The plan, and the specifications of the services that get another image.
