@@ -298,6 +298,11 @@ fn of_an_imported_project() {
     let bench = &lab("imported", None);
     let stack = STACK.replace("IMAGE", &format!("{}:5002/app:latest", bench.address(NAS)));
     let project = Vec::from_iter(stack.lines().filter(|line| !line.contains("deploy:"))).join("\n");
+    let idle = format!(
+        "  idle: {{image: '{}:5002/app:latest', command: [sleep, infinity], stop_grace_period: 0s}}",
+        bench.address(NAS)
+    );
+    let project = project.replace("services:", &format!("services:\n{idle}"));
     let runs = || bench.on("n2", "docker exec shed-db-1 sh -c 'echo $V'");
     publish(bench, "latest", "1");
     bench.inventory(&NODES, &with_backups(bench));
@@ -313,7 +318,9 @@ fn of_an_imported_project() {
     assert_eq!(runs(), "2\n");
     skep(bench, "image ls").exits(0).prints("a rollback of shed_db");
     skep(bench, "image prune").exits(0);
-    skep(bench, "stack rollback shed").exits(0);
+    skep(bench, "stack rollback shed db --data").exits(0);
+    skep(bench, "stack rollback shed idle").exits(0);
+    assert_eq!(bench.on("n2", "docker exec shed-idle-1 sh -c 'echo $V'"), "1\n");
     skep(bench, "up --pull").exits(0).prints("--retry-image shed_db").never("matches its files");
     assert_eq!(runs(), "1\n");
 
@@ -368,12 +375,22 @@ fn two_bad_tags(bench: &Bench, write: &dyn Fn(&str)) {
     ["worse", "worst"].into_iter().for_each(|tag| publish(bench, tag, "bad"));
     write("worse");
     skep(bench, "up").exits(1);
+    let plan = bench.skep(&Vec::from_iter(WAY_BACK.split(' '))).stdout;
+    let good = plan.split_once("snapshot ").map(|(_, rest)| &rest[..8]).expect(&plan);
     write("worst");
     skep(bench, "up").exits(1).never("goes back to its last version");
     skep(bench, "stack rollback web_db").exits(1);
     skep(bench, "status").exits(1).never("go back: ");
+
+    let restore = format!("volume restore web_db --from {good}");
+    let advice = bench.skep(&Vec::from_iter(restore.split(' '))).stdout;
+    assert!(advice.contains("`skep stack stop web_db` before this restore"), "{advice}");
+    skep(bench, "stack stop web_db").exits(0);
+    skep(bench, &restore).exits(0);
     write("1");
     skep(bench, "up").exits(0);
+    skep(bench, "stack start web_db").exits(0);
+    shows(bench, "n2", "web_db", "between");
     skep(bench, "stack rm web").exits(0).says("`skep up` deploys web again");
 }
 

@@ -14,6 +14,7 @@ use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_stack::image::Image;
 use skep_stack::pins;
 
 pub use self::routes::routes;
@@ -302,13 +303,14 @@ fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Ve
         if let Some(then) =
             snapshot.image.as_ref().filter(|_| catalog.services(volume).len() == 1 && !snapshot.is_of(image))
         {
+            let image = Image::read(image).short();
             let message =
                 format!("{service_name} runs {image}, but {then} has written this backup of {volume}");
-            doubts.push(Finding::new(
-                &[],
-                message,
-                "a database may refuse files of another version; deploy that image then",
-            ));
+            let help = format!(
+                "a database may refuse or spoil files of another version: run `skep stack stop {service_name}` before \
+                 this restore, and deploy that image before `skep stack start {service_name}`"
+            );
+            doubts.push(Finding::new(&[], message, help));
         }
         let local = catalog
             .volumes

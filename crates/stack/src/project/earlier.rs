@@ -9,8 +9,8 @@ use skep_agent::sync::write::Replaced;
 use skep_docker::text;
 
 use super::parts::{self, is_below};
-use crate::compose::Document;
 use crate::compose::document::{OWN, entries};
+use crate::compose::{Document, ProjectService};
 use crate::source::clean;
 use crate::sync::FilePlan;
 use crate::sync::local::LocalFiles;
@@ -116,7 +116,32 @@ pub fn previous(
         known.sha256.clone_from(&had.sha256);
         known.bytes = had.bytes;
     }
-    Some(version)
+    let Some((last, before)) = last.zip(before) else { return Some(version) };
+    let keys = left_out_of_rollback(current, last, before);
+    Some(if keys.is_empty() { version } else { taken_back(&version, before, &keys) })
+}
+
+/// If the change from `last` to `current` takes only some services back to `before`, returns the others that had changed
+/// with them. These keep their way back.
+fn left_out_of_rollback(current: &Document, last: &Document, before: &Document) -> Vec<String> {
+    let changed = changed_services(last, current);
+    let still_new = changed_services(before, current);
+    if changed.is_empty() || changed.iter().any(|key| still_new.contains(key)) {
+        return Vec::new();
+    }
+    still_new.into_iter().filter(|key| before.service(key).is_some()).collect()
+}
+
+/// The services of `new` whose containers differ from those of `old`.
+fn changed_services(old: &Document, new: &Document) -> Vec<String> {
+    let has_other_image = |key: &str| {
+        let ids = old.memory.image_ids.get(key).zip(new.memory.image_ids.get(key));
+        ids.is_some_and(|(one, other)| one != other)
+    };
+    let has_changed = |service: &ProjectService<'_>| {
+        old.service(service.key).is_none_or(|its| its.sum() != service.sum()) || has_other_image(service.key)
+    };
+    new.services().filter(has_changed).map(|service| service.key.to_owned()).collect()
 }
 
 /// Whether the containers of two versions differ, so that a rollback from one to the other does something.
@@ -126,4 +151,26 @@ pub fn runs_differently(one: &Document, other: &Document) -> bool {
     let mut images = one.memory.image_ids.iter();
     own_sums != other_sums
         || images.any(|(key, id)| other.memory.image_ids.get(key).is_some_and(|its| its != id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn version(db: u8, web: u8) -> Document {
+        let services = json!({"db": {"image": format!("db:{db}")}, "web": {"image": format!("web:{web}")}});
+        Document::read(
+            json!({"name": "wiki", "services": services, OWN: {"version": 1}}).to_string().as_bytes(),
+        )
+        .unwrap()
+    }
+
+    #[test]
+    fn only_a_rollback_of_some_services_leaves_the_others_their_way_back() {
+        let (before, last) = (version(1, 1), version(2, 2));
+        assert_eq!(left_out_of_rollback(&version(1, 2), &last, &before), ["web"]);
+        for current in [version(1, 1), version(2, 2), version(3, 2), version(1, 3)] {
+            assert_eq!(left_out_of_rollback(&current, &last, &before), [""; 0]);
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use skep_base::words::typed_word;
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_event::Command;
 use skep_exec::apply::stack::Manager;
@@ -206,7 +207,11 @@ async fn of_project(
             previous.and_then(|it| skipped_update(&service.name(), saved, service.image(), it.image())),
         );
         if service.image() != saved.image {
-            flow.run.note(&format!("{} gets the image {} after the restore", service.name(), saved.image));
+            flow.run.note(&format!(
+                "{} gets its earlier image of {} after the restore",
+                service.name(),
+                saved.image
+            ));
             if previous.is_some_and(|previous| previous.image() == saved.image) {
                 flow.run.note(&with_settings(&service.name()));
             }
@@ -277,8 +282,10 @@ fn saved<'c>(
         })?;
         let has_image = image == first.image;
         if has_image && saved.iter().all(|saved| catalog.is_replaced_since(saved)) {
+            let volume = typed_word(first.volume);
             connections.run.note(&format!(
-                "{service} has its earlier image, and its data were restored or moved since that update"
+                "{service} has its earlier image, and its data were restored or moved since that update; \
+                 to go back further, `skep volume ls {volume}` lists all backups with their images"
             ));
         } else {
             all.extend(saved.into_iter().map(|saved| (service.as_str(), saved)));

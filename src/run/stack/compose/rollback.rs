@@ -67,10 +67,10 @@ pub(crate) async fn deploy(
         && shown.unsettled.is_empty();
     if changes_nothing && data == Data::AsTheyAre && work.is_some() {
         let message = format!(
-            "a rollback of {name} would change no container; it leaves files alone that {node} has changed"
+            "a rollback of {name} would change no container; its previous version differs only in other services, or in files that {node} has changed"
         );
         return Err(Failure::failed(message)
-            .help("edit such a file on the node, or deploy yours with `skep up --overwrite PATH`"));
+            .help("deploy the older compose file; `skep up --overwrite PATH` replaces a file that the node has changed"));
     }
     flow.run.show_stack(&shown);
     let Some(mut work) = work else { return Ok(false) };
