@@ -19,6 +19,7 @@ use skep_inventory::serve::PORT;
 use skep_inventory::serve::names_service;
 use skep_stack::compose::Note;
 use skep_stack::ledger::{Ledger, Standing};
+use skep_view::wrap::fitted;
 
 use super::limit::Scope;
 use crate::run::commands::watch::messages;
@@ -214,7 +215,7 @@ async fn now(common: &Common, sessions: &Sessions) -> Result<u8, Failure> {
             Ok(last) => {
                 let Some(line) = last.asked else { continue };
                 let printer = common.printer();
-                let text = status::cleaned(&line.event.to_string());
+                let text = fitted(&status::cleaned(&line.event.to_string()), printer.stdout().width);
                 printer.result(&if printer.json() { serde_json::json!(line).to_string() } else { text });
                 return Ok(exit::of(line.event.went_well()));
             }

@@ -206,6 +206,7 @@ stacks: {{web: {{files: [web.yml]}}, shed: {{files: [shed.yml], compose_on: n2}}
         .map(|what| skep(bench, &format!("stack deploy {what}")).exits(0).stdout)
         .concat();
     assert_eq!((pages(), bench.on("n2", "docker ps -qf name=shed-idle")), ("by-2\nby-2\n".to_owned(), idle));
+    bench.skep(&["volume", "restore", "shed_db"]).prints("`skep stack stop shed_db` before this restore");
     for stack in ["web", "shed"] {
         let rollback = || skep(bench, &format!("stack rollback {stack} db")).exits(0);
         rollback().never("undoes the last rollback");
@@ -363,9 +364,21 @@ fn with_later_changes() {
 
     write("2");
     skep(bench, "up").exits(0);
+    let file = fs::read_to_string(bench.file("web.yml")).unwrap();
+    fs::write(bench.file("web.yml"), file.replace("[sh, ", "[typo, ")).unwrap();
+    skep(bench, "up").exits(1);
+    skep(bench, "status").exits(1).prints("`skep stack rollback web_db`").never("--data");
+    skep(bench, "stack rollback web_db").exits(0);
+    write("1");
+    skep(bench, "up").exits(0);
+    write_page(bench, "n2", "between");
+
+    write("2");
+    skep(bench, "up").exits(0);
     skep(bench, "stack restart web").exits(0);
-    skep(bench, "stack rollback web").exits(1).says("the last change of web_db was a restart");
-    skep(bench, WAY_BACK).exits(0);
+    let refused = skep(bench, "stack rollback web").exits(1).says("the last change of web_db was a restart");
+    refused.says("/app:1@sha256:");
+    skep(bench, WAY_BACK).exits(0).prints("the last change of web_db has kept its image");
     shows(bench, "n2", "web_db", "between");
     two_bad_tags(bench, &write);
 }

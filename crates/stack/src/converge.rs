@@ -64,7 +64,7 @@ pub struct ServiceWatcher {
     history: Option<BTreeSet<String>>,
     /// The IDs of the tasks that have failed since, by their slot.
     failed: BTreeMap<String, BTreeSet<String>>,
-    /// Since when the scheduler finds no node.
+    /// Since when the scheduler finds no node, or a rollback does not get on.
     stuck: Option<Duration>,
 }
 
@@ -89,7 +89,15 @@ impl ServiceWatcher {
         let replicas = Replicas::of(service, swarm);
         let health = ServiceHealth { running: replicas.up_to_date(), ..replicas.assess().health };
         if !self.is_for(replicas.service.spec()) {
-            return taken_back(&replicas, health);
+            // For a moment, the task of a rollback may wait for the port of the one that has failed.
+            let is_failing = health.condition > Condition::Starting;
+            self.stuck = is_failing.then(|| self.stuck.unwrap_or(now));
+            let is_stuck = self.stuck.is_some_and(|since| now >= since + SCHEDULING);
+            if replicas.service.rollback() == Some(Rollback::Underway) && !is_stuck {
+                let reason = "the update failed; going back".to_owned();
+                return State::Underway(ServiceHealth { reason, ..health });
+            }
+            return taken_back(&replicas);
         }
         if let Some(health) = crate::on_purpose::health(service, swarm) {
             return if health.is_well() { State::Done(health.reason) } else { State::Underway(health) };
@@ -174,14 +182,8 @@ fn new_tasks_run(replicas: &Replicas<'_>, states: &[(Replica, &Task)]) -> bool {
 }
 
 /// The state of a service that no longer has the watched specification.
-fn taken_back(replicas: &Replicas<'_>, health: ServiceHealth) -> State {
+fn taken_back(replicas: &Replicas<'_>) -> State {
     let what = match replicas.service.rollback() {
-        Some(Rollback::Underway) if health.condition <= Condition::Starting => {
-            return State::Underway(ServiceHealth {
-                reason: "the update failed; going back".to_owned(),
-                ..health
-            });
-        }
         Some(Rollback::Done | Rollback::DoneAsUpdate) => {
             "the update failed, and the swarm has gone back to the old version"
         }

@@ -6,7 +6,8 @@ use console::measure_text_width;
 pub fn fitted(text: &str, room: Option<usize>) -> String {
     let is_command = |line: &str| {
         let plain = console::strip_ansi_codes(line);
-        ["skep ", "$ ", "git "].iter().any(|start| plain.trim_start().starts_with(start))
+        let is_sentence = [". ", ", ", "; "].iter().any(|mark| plain.contains(mark));
+        !is_sentence && ["skep ", "$ ", "git "].iter().any(|start| plain.trim_start().starts_with(start))
     };
     let lines =
         text.split('\n').flat_map(|line| indented(line, 2, if is_command(line) { None } else { room }));
@@ -71,6 +72,7 @@ mod tests {
         let lines = "  help: the file\n    is missing\nnext:\n  \u{1b}[36mskep stack rollback web --data\u{1b}[0m\n\nshort";
         assert_eq!(fitted(text, Some(20)), lines);
         assert_eq!(fitted(text, None), text);
+        assert_eq!(fitted("skep polls. Add a webhook", Some(20)), "skep polls. Add a\n  webhook");
     }
 
     #[test]

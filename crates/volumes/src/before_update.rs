@@ -15,7 +15,7 @@ use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_stack::compare::Change;
 use skep_stack::compose::ProjectService;
 use skep_stack::health::Assessment;
-use skep_stack::image::without_digest;
+use skep_stack::image::{Image, without_digest};
 use skep_stack::plan::{StackPlan, advice};
 use skep_stack::taken_back::{BACKED_UP, WAY_BACK};
 use skep_stack::{pins, tags};
@@ -116,17 +116,21 @@ pub fn after_rollback(stack: &str, volumes: Vec<String>) -> Job {
 
 /// A warning if the restored backup is older than the last change of a service's image. Before that, it ran `previous`.
 pub fn skipped_update(service: &str, saved: &Saved<'_>, running: &str, previous: &str) -> Option<Finding> {
-    let [skipped, gets] = [previous, saved.image].map(without_digest);
+    if previous == running && running != saved.image {
+        let message = format!(
+            "the last change of {service} has kept its image; this goes back past that change, to the data from before its update"
+        );
+        return Some(Finding::warning(message).remedy("to undo only that change, leave out `--data`"));
+    }
+    let has_one_tag = without_digest(previous) == without_digest(saved.image);
+    let name = |image| if has_one_tag { Image::read(image).short() } else { without_digest(image) };
+    let [skipped, gets] = [previous, saved.image].map(name);
     let message = if [running, saved.image].contains(&previous) {
         return None;
-    } else if saved.image == running && gets == skipped {
-        format!("{service} has its old image of {gets} again, so it gets the data from before the newer one")
-    } else if saved.image == running || (gets == without_digest(running) && gets != skipped) {
+    } else if saved.image == running || gets == without_digest(running) {
         format!("{service} has gone back to {gets} already, so it gets the data from before it ran {skipped}")
     } else {
-        format!(
-            "{service} has no backup from before its last update, so it goes back past {skipped} to {gets}, with the data of that time"
-        )
+        format!("{service} goes back past {skipped} to {gets}, with the data of that time")
     };
     Some(
         Finding::warning(message)
@@ -254,7 +258,7 @@ impl Catalog {
         let saved = self.saved_for(service).pop()?;
         let command = way_back(stack, service)?;
         (self.now.saturating_sub(saved.snapshot.time) < 86_400 && !self.is_replaced_since(&saved))
-            .then(|| format!("`{command}` takes its image and its data back to before the update"))
+            .then(|| format!("if its update is the cause, `{command}` takes its image and its data back to before that, without what was written since"))
     }
 }
 

@@ -20,8 +20,8 @@ pub fn warning(catalog: &Catalog, service: &str, saved: &Saved<'_>) -> Option<Fi
         "{service} was updated again after this backup, so {volume} also loses what was written between the tries"
     );
     let help = format!(
-        "to keep that, roll back without `--data`; `skep volume restore {volume} --from {:.8}` then gives the data \
-         from before the last try",
+        "to keep that, leave out `--data`, or do nothing if it has its old image again; `skep volume restore {volume} \
+         --from {:.8}` then gives the data from before the last try",
         later.id
     );
     Some(Finding::warning(message).remedy(help))

@@ -283,6 +283,31 @@ pub(super) fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<
     Ok(())
 }
 
+/// A warning if the only service with the volume, in the swarm or in a project, has another image than the backup.
+fn other_image(catalog: &Catalog, Route { volume, on, .. }: &Route, snapshot: &Listed) -> Option<Finding> {
+    let services = catalog.services(volume).into_iter();
+    let mut users =
+        Vec::from_iter(services.map(|service| (service.name().to_owned(), service.spec().image())));
+    let containers = catalog.volume(on, volume).into_iter().flat_map(|own| &own.users);
+    for user in containers {
+        let mut of_projects = catalog.projects.get(on).into_iter().flat_map(|has| &has.containers);
+        let own = of_projects.find(|container| container.id == user.id);
+        users.extend(own.map(|own| (format!("{}_{}", own.project, own.service), own.image.as_str())));
+    }
+    let [(name, image)] = &users[..] else { return None };
+    if snapshot.is_of(image) {
+        return None;
+    }
+    let then = snapshot.image.as_ref()?;
+    let message =
+        format!("{name} runs {}, but {then} has written this backup of {volume}", Image::read(image).short());
+    let help = format!(
+        "a database may refuse or spoil files of another version: run `skep stack stop {name}` before this restore, \
+         and deploy that image before `skep stack start {name}`"
+    );
+    Some(Finding::new(&[], message, help))
+}
+
 /// Why a service may not work with the restored files.
 fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Vec<Finding> {
     let Route { volume, on, .. } = route;
@@ -297,21 +322,9 @@ fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Ve
         let message = format!("the backups of {volume} leave out {}, so that stays as it is", list(&apart));
         doubts.push(Finding::new(&[], message, "restore each such folder by its own name"));
     }
+    doubts.extend(other_image(catalog, route, snapshot));
     for service in catalog.services(volume) {
-        let image = service.spec().image();
         let service_name = service.name();
-        if let Some(then) =
-            snapshot.image.as_ref().filter(|_| catalog.services(volume).len() == 1 && !snapshot.is_of(image))
-        {
-            let image = Image::read(image).short();
-            let message =
-                format!("{service_name} runs {image}, but {then} has written this backup of {volume}");
-            let help = format!(
-                "a database may refuse or spoil files of another version: run `skep stack stop {service_name}` before \
-                 this restore, and deploy that image before `skep stack start {service_name}`"
-            );
-            doubts.push(Finding::new(&[], message, help));
-        }
         let local = catalog
             .volumes
             .get(on)

@@ -12,6 +12,7 @@ use skep_exec::apply::backup::counted;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_backups::{age, shrunk};
 use skep_plan::cluster::{Finding, Obstacle};
+use skep_stack::image::{Image, without_digest};
 use skep_view::report::{Cell, Level, Table, Tone, finding};
 use skep_volumes::folders::{self, is_unchosen};
 use skep_volumes::listing::{Row, RowState, doubled, folders_without_backup, missed, rows};
@@ -90,6 +91,9 @@ fn volumes(connections: Connections<'_>, catalog: &Catalog) {
         printer.note("the nodes have no volumes");
     } else {
         printer.result(&table_of(&rows, connections, catalog).render(printer.stdout()));
+    }
+    if rows.iter().any(|row| row.state == RowState::SetAside) {
+        printer.note("if you do not need the replaced files, `skep volume rm --old` frees them");
     }
     print_warnings(connections, catalog);
 }
@@ -236,9 +240,7 @@ fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
             Some(obstacle) => format!("its node is {}", obstacle.state()),
             None => "its node does not answer".to_owned(),
         }),
-        (.., RowState::SetAside) => {
-            "replaced files; if you do not need them, `skep volume rm --old` frees them".into()
-        }
+        (.., RowState::SetAside) => "replaced files".into(),
         (.., RowState::Anonymous) => {
             "anonymous: not copied, and lost with its task unless its service names it".into()
         }
@@ -311,7 +313,10 @@ async fn backups(
                 &json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk, "generation": listed.generation, "lacks": lacking}).to_string(),
             );
         }
-        let image = image.as_deref().and_then(|image| image.split('@').next()).unwrap_or_default();
+        let image = image.as_deref().unwrap_or_default();
+        let mut others = all.iter().filter_map(|(_, other, _)| other.image.as_deref());
+        let has_moved = others.any(|other| other != image && without_digest(other) == without_digest(image));
+        let image = if has_moved { Image::read(image).short() } else { without_digest(image) };
         let note = if *has_shrunk {
             "much smaller than the one before"
         } else if is_old(node) || is_outranked {

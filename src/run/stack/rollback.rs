@@ -1,7 +1,7 @@
 //! `skep stack rollback` and `skep stack restart`: change services without their files.
 
 use skep_base::words::list;
-use skep_docker::{Service, Spec};
+use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_event::Command;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_gate::{Origin, StackChange};
@@ -48,13 +48,13 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     };
     let (restarted, others): (Vec<_>, Vec<_>) = services.into_iter().partition(|it| was_only_restarted(it));
     let change =
-        StackChange::replace(others.into_iter().filter_map(|it| Some((it, earlier_version(it)?))), &swarm);
+        StackChange::replace(others.iter().filter_map(|it| Some((*it, earlier_version(it)?))), &swarm);
     if !restarted.is_empty() {
         let names = list(&Vec::from_iter(restarted.iter().map(|service| service.name())));
         let message = format!(
             "the last change of {names} was a restart, and the swarm keeps no version from before it"
         );
-        let help = "deploy the older file; to go back past an update with its data, add `--data`";
+        let help = how_to_go_back(&restarted, &swarm);
         if change.planned.work.is_empty() {
             return Err(Failure::failed(message).help(help));
         }
@@ -64,7 +64,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
         let failure =
             Failure::failed(format!("no chosen service of `{}` has a previous version", arguments.stack));
         return Err(
-            failure.help("swarms keep one previous version per service until it is stopped, and a job with a schedule only until its next run; deploy the old files instead")
+            failure.help(format!("swarms keep one previous version per service until it is stopped, and a job with a schedule only until its next run; {}", how_to_go_back(&others, &swarm)))
         );
     }
     let connections = flow.connections();
@@ -101,6 +101,22 @@ fn image_change(work: &ServiceChange) -> Option<ImageChange> {
         loses: Some(loses),
         gets,
     })
+}
+
+/// The help if the swarm has no previous version. With a tag such as `latest`, the older file is the same as today's.
+fn how_to_go_back(services: &[&Service], swarm: &SwarmSnapshot) -> String {
+    let mut help = "deploy the older file".to_owned();
+    for service in services {
+        let tasks = swarm.tasks_of(service).filter(|task| task.template().image() != service.spec().image());
+        if let Some(task) = tasks.max_by_key(|task| task.created()) {
+            help += &format!(
+                "; before its last update, {} had `image: {}`",
+                service.name(),
+                task.template().image()
+            );
+        }
+    }
+    help
 }
 
 /// Whether a rollback would only restart the service again. A spread is a restart too.

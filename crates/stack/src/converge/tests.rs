@@ -267,6 +267,16 @@ fn the_only_node_of_a_task_is_named_if_it_is_drained_or_down() {
 }
 
 #[test]
+fn a_rollback_has_failed_only_if_its_task_gets_no_node_for_a_while() {
+    let mut sent = swarm(1, "updating", &[]);
+    sent.services[0].edit(|json| json["Spec"]["TaskTemplate"]["ForceUpdate"] = 9.into());
+    let waiting = swarm(1, "rollback_started", &[task(900, 1, "pending")]);
+    assert_eq!(watched(Sent::NewTasks, &[(0, &sent), (1, &waiting), (4, &waiting)]), "underway");
+    let state = watched(Sent::NewTasks, &[(0, &sent), (1, &waiting), (11, &waiting)]);
+    assert!(state.contains("could not go back"), "{state}");
+}
+
+#[test]
 fn a_rollback_is_seen_also_if_a_busy_swarm_ends_it_as_an_update() {
     let failed = with(task(900, 1, "failed"), "Spec", json!({"ForceUpdate": 9}));
     for (began, is_seen) in [(905, true), (990, false)] {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use skep_docker::SwarmSnapshot;
+use skep_docker::{Service, SwarmSnapshot};
 use skep_plan::cluster::ClusterView;
 use skep_stack::compose::Note;
 use skep_stack::ledger::{Ledger, Standing};
@@ -49,13 +49,15 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &Sw
                 })
             }
             (DeployFailed | UpdateFailed | RolledBack | Crashes, Subject::Service(name)) => {
-                stack_of(name, input.view, swarm).and_then(|stack| catalog.way_before_update(&stack, name))
+                stack_of(name, input.view, swarm)
+                    .and_then(|stack| way_before_update(catalog, input.ledger, &stack, name))
             }
             // A container of a project that keeps crashing counts as one that does not run.
             (NoTask, Subject::Service(name))
                 if swarm.service(name).is_none() && problem.finding.nodes.is_empty() =>
             {
-                stack_of(name, input.view, swarm).and_then(|stack| catalog.way_before_update(&stack, name))
+                stack_of(name, input.view, swarm)
+                    .and_then(|stack| way_before_update(catalog, input.ledger, &stack, name))
             }
             (DeployFailed, Subject::Swarm) => way_after_commit(catalog, input.ledger),
             _ => None,
@@ -74,13 +76,29 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &Sw
     problems.extend(warnings.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
 }
 
+/// None if the service has run well with its new image, and fails after a later change. It would lose data for nothing.
+fn way_before_update(catalog: &Catalog, ledger: &Ledger, stack: &str, name: &str) -> Option<String> {
+    let saved = catalog.saved_for(name).pop()?;
+    let is_cause = |service: &Service| {
+        let image = service.spec().image();
+        let has_gone_back = image == saved.image;
+        let was_last_change = service.previous().is_some_and(|previous| previous.image() != image);
+        has_gone_back || was_last_change || ledger.failed_images.get(name).is_some_and(|bad| bad == image)
+    };
+    if catalog.swarm.service(name).is_none_or(is_cause) {
+        catalog.way_before_update(stack, name)
+    } else {
+        None
+    }
+}
+
 /// A commit that is still tried has changed no image yet.
 fn way_after_commit(catalog: &Catalog, ledger: &Ledger) -> Option<String> {
     let commit =
         ledger.commit.as_ref().filter(|commit| commit.tries_left == 0 && ledger.failure.is_none())?;
     commit.compared.iter().flatten().find_map(|(stack, services)| {
         let mut failed = services.iter().filter(|(_, record)| record.standing == Standing::Failed);
-        failed.find_map(|(service, _)| catalog.way_before_update(stack, service))
+        failed.find_map(|(service, _)| way_before_update(catalog, ledger, stack, service))
     })
 }
 
