@@ -319,7 +319,7 @@ fn of_an_imported_project() {
     assert_eq!(runs(), "2\n");
     skep(bench, "image ls").exits(0).prints("a rollback of shed_db");
     skep(bench, "image prune").exits(0);
-    skep(bench, "stack rollback shed db --data").exits(0);
+    skep(bench, "stack rollback shed db --data").exits(0).prints("shed_db loses what was written since");
     skep(bench, "stack rollback shed idle").exits(0);
     assert_eq!(bench.on("n2", "docker exec shed-idle-1 sh -c 'echo $V'"), "1\n");
     skep(bench, "up --pull").exits(0).prints("--retry-image shed_db").never("matches its files");

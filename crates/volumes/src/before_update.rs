@@ -120,7 +120,10 @@ pub fn skipped_update(service: &str, saved: &Saved<'_>, running: &str, previous:
         let message = format!(
             "the last change of {service} has kept its image; this goes back past that change, to the data from before its update"
         );
-        return Some(Finding::warning(message).remedy("to undo only that change, leave out `--data`"));
+        return Some(
+            Finding::warning(message)
+                .remedy("if that change is the cause, and not the update, leave out `--data`"),
+        );
     }
     let has_one_tag = without_digest(previous) == without_digest(saved.image);
     let name = |image| if has_one_tag { Image::read(image).short() } else { without_digest(image) };
@@ -128,7 +131,9 @@ pub fn skipped_update(service: &str, saved: &Saved<'_>, running: &str, previous:
     let message = if [running, saved.image].contains(&previous) {
         return None;
     } else if saved.image == running || gets == without_digest(running) {
-        format!("{service} has gone back to {gets} already, so it gets the data from before it ran {skipped}")
+        format!(
+            "{service} has gone back to {gets} already, so it gets the data from before it left that image"
+        )
     } else {
         format!("{service} goes back past {skipped} to {gets}, with the data of that time")
     };
@@ -361,6 +366,18 @@ backup: {to: nodes, password: {env: WORD}, volumes: {films: skip, thumbs: cache,
         {
             assert_eq!(is_revert(&saved(between), &saved(image), image), expected, "{image}");
         }
+    }
+
+    #[test]
+    fn a_warning_says_which_changes_a_rollback_passes() {
+        let (of, snapshot) = (&NodeName::from("n1"), &Snapshot::default());
+        let saved = Saved { volume: "rows", of, snapshot, image: "db:2" };
+        let message =
+            |running, previous| skipped_update("db", &saved, running, previous).map(|it| it.message);
+        assert_eq!(message("db:3", "db:2"), None);
+        assert!(message("db:3", "db:3").unwrap().contains("has kept its image"));
+        assert!(message("db:4", "db:3").unwrap().contains("past db:3 to db:2"));
+        assert!(!message("db:2", "db:1").unwrap().contains("db:1"), "a project has gone back by itself");
     }
 
     #[test]

@@ -54,7 +54,8 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
         let message = format!(
             "the last change of {names} was a restart, and the swarm keeps no version from before it"
         );
-        let help = how_to_go_back(&restarted, &swarm);
+        let help =
+            how_to_go_back(&restarted, &swarm) + "; if it has backups, `--data` goes back past a restart";
         if change.planned.work.is_empty() {
             return Err(Failure::failed(message).help(help));
         }

@@ -207,6 +207,12 @@ async fn of_project(
             previous.and_then(|it| skipped_update(&service.name(), saved, service.image(), it.image())),
         );
         if service.image() != saved.image {
+            // A project goes back by itself after a failed update, so this one has run with its new image.
+            let message =
+                format!("{} loses what was written since {} got its image", saved.volume, service.name());
+            let help =
+                "if a later change is the cause, and not that update, correct the file and deploy it instead";
+            plan.warn([Finding::warning(message).remedy(help)]);
             flow.run.note(&format!(
                 "{} gets its earlier image of {} after the restore",
                 service.name(),
