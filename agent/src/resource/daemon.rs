@@ -4,13 +4,14 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use skep_docker::END_LIVE_RESTORE;
 
 use super::Effect;
 use crate::host::{Fault, Host, processes};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 pub(super) mod engine;
-mod live_restore;
+pub(super) mod live_restore;
 mod log_options;
 mod merge;
 pub mod relocation;
@@ -236,7 +237,7 @@ fn check(result: &Map<String, Value>, asked: &Map<String, Value>) -> Result<(), 
     let value = &result[name];
     let place = if asked.contains_key(name) { "`engine.options` in the inventory" } else { FILE };
     let help = if name == live_restore::OPTION && !asked.contains_key(name) {
-        live_restore::HOW_TO_END.to_owned()
+        format!("{END_LIVE_RESTORE}; a restart by hand may leave containers stopped")
     } else {
         format!("remove `{name}` from {place}{instead}")
     };

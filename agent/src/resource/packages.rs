@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::Effect;
+use super::daemon::live_restore;
 use crate::host::dpkg::Status;
 use crate::host::{Fault, Host, processes, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
@@ -305,7 +306,9 @@ fn run_again(unit: &str, host: &Host, progress: &mut dyn FnMut(Progress)) -> Res
         return turn("start", unit);
     }
     if processes::engine_is_outdated(host) {
-        return turn("restart", unit);
+        let survivors = live_restore::survivors(host)?;
+        turn("restart", unit)?;
+        live_restore::start_again(host, &survivors)?;
     }
     Ok(())
 }

@@ -5,6 +5,10 @@ use serde_json::Value;
 use crate::Labels;
 use crate::json::{items, text, texts};
 
+/// How to end live-restore without stopping a container. A reload ignores a key that the file no longer has.
+pub const END_LIVE_RESTORE: &str =
+    "write `\"live-restore\": false` in /etc/docker/daemon.json, and run `systemctl reload docker`";
+
 view! {
     /// The answer to `/info`.
     Info

@@ -93,7 +93,7 @@ pub use activity::Activity;
 pub use container::{Container, ContainerDetails, ContainerMount, ContainerState, Exec};
 pub use container_file::ContainerFile;
 pub use gateway_bridge::GatewayBridge;
-pub use info::{ClusterInfo, Info, Membership};
+pub use info::{ClusterInfo, END_LIVE_RESTORE, Info, Membership};
 pub use json::{id, items, read_all, text};
 pub use labels::{
     AWAY, COMPOSE_HASH, COMPOSE_PROJECT, IMAGE, Labelled, Labels, NAMESPACE, NODE_LABEL, PROJECT_ON_NODE,

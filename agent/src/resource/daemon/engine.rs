@@ -36,7 +36,7 @@ pub(in super::super) fn is_stale(
 
 /// Restarts the engine and waits until it answers.
 pub(in super::super) fn restart(host: &Host) -> Result<(), Fault> {
-    let survivors = live_restore::survivors(host);
+    let survivors = live_restore::survivors(host)?;
     let since = SystemTime::now();
     systemd::turn(host, "restart", UNIT)?;
     let wait = Wait::new("the engine to answer", Duration::from_secs(90));

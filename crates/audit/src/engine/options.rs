@@ -6,6 +6,7 @@ use skep_agent::mask::masked;
 use skep_agent::resource::daemon::{Change, Daemon, Desired, Observed, swarm};
 use skep_agent::resource::{self, Key, Kind};
 use skep_base::words::typed_word;
+use skep_docker::END_LIVE_RESTORE;
 use skep_plan::rules::engine_options::{self, Options};
 use skep_plan::rules::joined_or;
 
@@ -99,10 +100,7 @@ fn refused_by_swarm(subject: &InspectedHost<'_>) -> Option<Finding> {
             .seen(INFO, "LiveRestoreEnabled true");
         return Some(match flag(subject, "live-restore") {
             Some(_) => finding.remedy(removal(subject, "live-restore")),
-            None => finding.remedy(format!(
-                "write `\"live-restore\": false` in {FILE}; then on {}: `systemctl reload docker`",
-                subject.node.name
-            )),
+            None => finding.remedy(format!("on {}, {END_LIVE_RESTORE}", subject.node.name)),
         });
     }
     let nftables = flag(subject, "firewall-backend")?;

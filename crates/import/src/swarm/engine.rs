@@ -6,6 +6,7 @@ use serde_json::Value;
 use skep_agent::mask::masked;
 use skep_agent::resource::{Key, Observed, daemon};
 use skep_base::words::list;
+use skep_docker::END_LIVE_RESTORE;
 use skep_inventory::model::{EngineSource, NodeName};
 use skep_plan::cluster::Host;
 use skep_plan::plan::{is_engine_held, present_engine_source};
@@ -65,10 +66,7 @@ impl Draft {
                 (format!("the engines' option `{key}`"), files[0].get(key).unwrap_or(&Value::Null));
             let text = serde_json::json!({key: value}).to_string();
             if key == "live-restore" && files.iter().any(|own| own.get(key).is_some_and(|it| *it == true)) {
-                let help = format!(
-                    "take it out of {}, and run `systemctl reload docker`, which stops no container",
-                    daemon::FILE
-                );
+                let help = format!("{END_LIVE_RESTORE}, which stops no container");
                 self.leave_out(format!("{what}, which a swarm refuses"), &help);
             } else if files.iter().any(|own| own.get(key) != Some(value)) {
                 self.leave_out(format!("{what}, which differs between the nodes"), STAYS);

@@ -2,6 +2,7 @@
 
 use skep_agent::resource::daemon::{Daemon, Desired};
 use skep_agent::resource::{Key, Kind, Observed};
+use skep_docker::END_LIVE_RESTORE;
 use skep_inventory::model::NodeName;
 
 use crate::cluster::{ClusterView, Finding, Host};
@@ -13,8 +14,8 @@ pub(super) fn check(view: &ClusterView<'_>, name: &NodeName) -> Result<(), Findi
         return Ok(());
     }
     let help = format!(
-        "write `\"live-restore\": false` in /etc/docker/daemon.json on {name}, run `systemctl reload docker`, and then \
-         `skep up`; if the engine's unit has `--live-restore`, remove that instead, and restart the engine"
+        "on {name}, {END_LIVE_RESTORE}; if the engine's unit has `--live-restore`, remove that instead, and restart the \
+         engine; then run `skep up`"
     );
     Err(Finding::on_node(name, "its engine runs with live-restore, so it cannot join", help))
 }
