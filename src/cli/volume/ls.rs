@@ -1,6 +1,6 @@
 //! `skep volume ls`: the volumes of all nodes, or the backups of one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 use skep_agent::backup::Snapshot;
@@ -301,6 +301,10 @@ async fn backups(
         rows.iter().any(|row| (&row.node, &*row.volume, row.state) == (node, volume, RowState::OldCopy))
     };
     let mut table = Table::new(&["time", "snapshot", "of", "size>", "files>", "image", "note"]);
+    let mut images_of_tags = BTreeMap::<_, BTreeSet<_>>::new();
+    for image in all.iter().filter_map(|(_, listed, _)| listed.image.as_deref()) {
+        images_of_tags.entry(without_digest(image)).or_default().insert(image);
+    }
     let mut newest_generation = None;
     for (node, listed, has_shrunk) in &all {
         // A node that has come back copies the files that it had.
@@ -314,8 +318,7 @@ async fn backups(
             );
         }
         let image = image.as_deref().unwrap_or_default();
-        let mut others = all.iter().filter_map(|(_, other, _)| other.image.as_deref());
-        let has_moved = others.any(|other| other != image && without_digest(other) == without_digest(image));
+        let has_moved = images_of_tags.get(&without_digest(image)).is_some_and(|images| images.len() > 1);
         let image = if has_moved { Image::read(image).short() } else { without_digest(image) };
         let note = if *has_shrunk {
             "much smaller than the one before"

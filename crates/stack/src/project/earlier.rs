@@ -146,11 +146,7 @@ fn changed_services(old: &Document, new: &Document) -> Vec<String> {
 
 /// Whether the containers of two versions differ, so that a rollback from one to the other does something.
 pub fn runs_differently(one: &Document, other: &Document) -> bool {
-    let [own_sums, other_sums] =
-        [one, other].map(|it| Vec::from_iter(it.services().map(|service| (service.key, service.sum()))));
-    let mut images = one.memory.image_ids.iter();
-    own_sums != other_sums
-        || images.any(|(key, id)| other.memory.image_ids.get(key).is_some_and(|its| its != id))
+    !changed_services(one, other).is_empty() || !changed_services(other, one).is_empty()
 }
 
 #[cfg(test)]

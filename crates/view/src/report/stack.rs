@@ -213,18 +213,21 @@ fn service_lines(plan: &StackPlan, service: &ServicePlan, surface: &Surface) -> 
 fn change_line(change: &Change, width: usize, surface: &Surface) -> String {
     const INDENT: &str = "            ";
     let key = clean(&change.key);
-    let start = format!("{INDENT}{}  ", pad(&key, width));
-    let fits = |text: &String| {
-        surface.width.is_none_or(|room| text.lines().all(|line| measure_text_width(line) <= room))
-    };
-    let arrow = if surface.unicode { "→ " } else { "-> " };
     let values = values(change, surface);
-    let below =
-        |indent: usize| values.join(&format!("\n{}{arrow}", " ".repeat(indent - measure_text_width(arrow))));
-    let beside_key = [values.join(&format!(" {arrow}")), below(measure_text_width(&start))];
-    let beside_key =
-        beside_key.into_iter().map(|values| format!("{start}{values}").trim_end().to_owned()).find(fits);
-    beside_key.unwrap_or_else(|| format!("{INDENT}{key}\n{INDENT}   {}", below(INDENT.len() + 3)))
+    let arrow = if surface.unicode { "→ " } else { "-> " };
+    let stacked_at = |column: usize| {
+        let margin = " ".repeat(column - measure_text_width(arrow));
+        values.join(&format!("\n{margin}{arrow}"))
+    };
+    let start = format!("{INDENT}{}  ", pad(&key, width));
+    for text in [values.join(&format!(" {arrow}")), stacked_at(measure_text_width(&start))] {
+        let lines = format!("{start}{text}").trim_end().to_owned();
+        let widest = lines.lines().map(measure_text_width).max().unwrap_or_default();
+        if surface.width.is_none_or(|room| widest <= room) {
+            return lines;
+        }
+    }
+    format!("{INDENT}{key}\n{INDENT}   {}", stacked_at(INDENT.len() + 3))
 }
 
 /// The value before and the one after a change, as far as it has them.

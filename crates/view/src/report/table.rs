@@ -80,7 +80,9 @@ impl<'a> Table<'a> {
     /// If even its longest words are too wide for the terminal, each cell gets a line of its own.
     pub fn render(&self, surface: &Surface) -> String {
         let columns = self.columns(surface);
-        if surface.width.is_some_and(|room| width_of(&columns) > room) && columns.len() > 2 {
+        // A record has two columns itself, so it is narrower only than a table with more.
+        let is_record_narrower = columns.len() > 2;
+        if is_record_narrower && surface.width.is_some_and(|room| width_of(&columns) > room) {
             return Vec::from_iter(self.rows.iter().map(|row| self.record(row, surface))).join("\n");
         }
         let header: Vec<Cell> = self.header.iter().map(|name| Cell::new(name, Tone::Dim)).collect();
@@ -110,16 +112,15 @@ impl<'a> Table<'a> {
 
     /// The first cell of a row, and below it the others with the names of their columns.
     fn record(&self, row: &[Cell], surface: &Surface) -> String {
+        let name_width = self.header.iter().map(|name| measure_text_width(name)).max().unwrap_or_default();
+        let room = surface.width.unwrap_or(usize::MAX).saturating_sub(name_width + 2 * GAP.len());
         let mut cells = self.header.iter().zip(row).filter(|(_, cell)| !cell.text.is_empty());
-        let title =
-            cells.next().map(|(_, cell)| surface.paint(cell.tone.unwrap_or(Tone::Strong), &cell.text));
-        let width = self.header.iter().map(|name| measure_text_width(name)).max().unwrap_or_default();
-        let room = surface.width.unwrap_or(usize::MAX).saturating_sub(width + 2 * GAP.len());
-        let mut lines = Vec::from_iter(title);
+        let Some((_, title)) = cells.next() else { return String::new() };
+        let mut lines = vec![surface.paint(title.tone.unwrap_or(Tone::Strong), &title.text)];
         for (name, cell) in cells {
-            let names = std::iter::once(*name).chain(std::iter::repeat(""));
-            for (name, part) in names.zip(cell.parts(room, surface)) {
-                lines.push(format!("{GAP}{}{GAP}{part}", pad(&surface.paint(Tone::Dim, name), width)));
+            for (number, part) in cell.parts(room, surface).iter().enumerate() {
+                let name = surface.paint(Tone::Dim, if number == 0 { name } else { "" });
+                lines.push(format!("{GAP}{}{GAP}{part}", pad(&name, name_width)));
             }
         }
         lines.join("\n")
