@@ -127,7 +127,11 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         let updated: Vec<_> = due.iter().map(|(service, _)| service.name()).collect();
         let update = update_all(reconciler, due, &observed, &found.repositories, &mut delays);
         code = code.max(lease::holding(&reconciler.installation.node, update).await?);
-        remove_replaced(reconciler, updated, &observed).await?;
+        let mut tried = reconciler.ledger().await?.images;
+        tried.retain(|name, _| updated.contains(&name.as_str()));
+        let after = reconciler.manager.snapshot().await?;
+        code = code.max(name_stopped_updates(reconciler, &after, &tried));
+        remove_replaced(reconciler, &tried, &observed, &after).await;
         prepare_standbys(reconciler).await?;
     }
     let (of_projects, projects) = Box::pin(projects::follow(reconciler, is_open, &mut delays)).await?;
@@ -177,18 +181,16 @@ fn followed<'s>(policy: &ServePolicy, swarm: &'s SwarmSnapshot, projects: &[Depl
 
 async fn remove_replaced(
     reconciler: &Reconciler,
-    mut tried: Vec<&str>,
+    tried: &BTreeMap<String, ImageRecord>,
     before: &SwarmSnapshot,
-) -> Result<(), Failure> {
-    let ledger = reconciler.ledger().await?;
-    let after = reconciler.manager.snapshot().await?;
-    tried.retain(|name| ledger.images.get(*name).is_some_and(|record| record.state == ImageState::Deployed));
-    let old = replaced_images::find(&tried, before, &after);
+    after: &SwarmSnapshot,
+) {
+    let deployed = tried.iter().filter(|(_, record)| record.state == ImageState::Deployed);
+    let old = replaced_images::find(&Vec::from_iter(deployed.map(|(name, _)| name.as_str())), before, after);
     if !old.replaced.is_empty() && !reconciler.installation.settings.keep_images {
-        let answers = reconciler.nodes.run(&|node| replaced::is_on(&after, node), &old.arguments(), "").await;
+        let answers = reconciler.nodes.run(&|node| replaced::is_on(after, node), &old.arguments(), "").await;
         replaced::report(&reconciler.common, &answers);
     }
-    Ok(())
 }
 
 /// The stack of a service, and its name in the files.

@@ -352,6 +352,7 @@ fn with_later_changes() {
     write("bad");
     skep(bench, "up").exits(1).says("stack rollback web_db` goes back to its last version");
     skep(bench, "stack rollback web_db").exits(0);
+    skep(bench, "stack rollback web_db").exits(1).says("deploy the older file").never("app:bad");
     write_page(bench, "n2", "between");
     bench.skep(&["up", "--pull", "--retry-image", "web_db"]).says("up --pull --retry-image web_db --yes");
     skep(bench, "up --retry-image web_db").exits(1).prints("web_db has tried this image before");
@@ -509,12 +510,14 @@ fn by_tag(bench: &Bench) {
         skep(bench, "serve now").exits(1).prints("the update of web_db waits for a backup on n2");
         shows(bench, "n2", "web_db", "precious");
     });
-    skep(bench, "serve now").exits(1);
+    let goes_back = "`skep stack rollback web_db` goes back";
+    skep(bench, "serve now").exits(1).prints(goes_back);
     assert_eq!(bench.on("n2", "cat /var/lib/docker/volumes/web_db/_data/page"), "by-bad\n");
+    bench.skep(&["serve", "status"]).prints(goes_back);
     skep(bench, "status").prints(&format!("`skep {WAY_BACK}`")).never("`skep serve now` tries again");
     let previous = || bench.on("n1", "docker service inspect web_db -f '{{json .PreviousSpec}}'");
     let good = previous();
-    skep(bench, "serve now").exits(1).prints("`skep stack rollback web_db` goes back");
+    skep(bench, "serve now").exits(1).prints(goes_back);
     assert_eq!(previous(), good);
     skep(bench, WAY_BACK).exits(0);
     shows(bench, "n2", "web_db", "precious");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_docker::{IMAGE, Spec, SwarmSnapshot};
+use skep_docker::{IMAGE, Service, Spec, SwarmSnapshot, TaskState};
 use skep_plan::cluster::{Cause, Finding, Severity};
 
 use crate::compose::Document;
@@ -10,7 +10,7 @@ use crate::convert::Stack;
 use crate::image::{Image, without_digest};
 use crate::ledger::Ledger;
 use crate::plan::{Images, Options};
-use crate::project::images;
+use crate::project::images::{self, is_exact};
 
 /// The key of the line in a plan that names the data which get a backup first.
 pub const BACKED_UP: &str = "backup first";
@@ -46,7 +46,6 @@ pub fn is_rejected(rejected: &str, wanted: &str) -> bool {
 /// Whether an image that runs, or has run, is the `rejected` one. Its tag alone does not say that: a service that was
 /// started by hand has no digest, and a rollback gives it that very image again.
 pub fn has_run_rejected(rejected: &str, image: &str) -> bool {
-    let is_exact = |name| Image::read(name).exact_digest().is_some();
     is_rejected(rejected, image) && (is_exact(image) || !is_exact(rejected))
 }
 
@@ -59,6 +58,23 @@ pub fn goes_back_further(ledger: &Ledger, service: &str, lost: &str) -> bool {
         .get(service)
         .is_some_and(|newest| Image::read(lost).exact_digest().as_ref() == Some(&newest.digest));
     ledger.failed_images.get(service) == Some(rejected) && !is_from_serve
+}
+
+/// The last other image in the old tasks of a service, without those that have failed or were taken back.
+pub fn earlier_good_image<'s>(
+    service: &'s Service,
+    swarm: &'s SwarmSnapshot,
+    ledger: &Ledger,
+) -> Option<&'s str> {
+    let tasks = Vec::from_iter(swarm.tasks_of(service));
+    let failed = tasks.iter().filter(|task| matches!(task.state(), TaskState::Failed | TaskState::Rejected));
+    let noted =
+        [&ledger.rejected, &ledger.failed_images].into_iter().filter_map(|all| all.get(service.name()));
+    let bad = Vec::from_iter(failed.map(|task| task.template().image()).chain(noted.map(String::as_str)));
+    let is_good = |image: &str| !bad.iter().any(|bad| is_rejected(bad, image));
+    let others = tasks.iter().filter(|task| task.template().image() != service.spec().image());
+    let newest = others.filter(|task| is_good(task.template().image())).max_by_key(|task| task.created())?;
+    Some(newest.template().image())
 }
 
 impl TakenBack {
@@ -147,6 +163,8 @@ impl TakenBack {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::ledger::ImageRecord;
 
@@ -181,6 +199,28 @@ mod tests {
         assert!(!goes_back_further(&ledger, "web_db", "app@sha256:c"), "`skep serve` has deployed it since");
         ledger.failed_images = of_db("app@sha256:d");
         assert!(!goes_back_further(&ledger, "web_db", "app@sha256:d"), "it has failed since");
+    }
+
+    #[test]
+    fn an_image_that_has_failed_or_was_taken_back_is_not_advised() {
+        let running = |image| json!({"ContainerSpec": {"Image": image}});
+        let service =
+            Service::from(json!({"ID": "db", "Spec": {"Name": "db", "TaskTemplate": running("app:1")}}));
+        let tasks = [
+            ("app:0", "shutdown"),
+            ("app:2", "shutdown"),
+            ("app:3", "failed"),
+            ("app:3", "shutdown"),
+            ("app:1", "running"),
+        ];
+        let tasks = tasks.into_iter().enumerate().map(|(minute, (image, state))| {
+            let created = format!("2027-01-01T00:0{minute}:00Z");
+            json!({"ServiceID": "db", "CreatedAt": created, "Spec": running(image), "Status": {"State": state}}).into()
+        });
+        let swarm = SwarmSnapshot { tasks: tasks.collect(), ..SwarmSnapshot::default() };
+        assert_eq!(earlier_good_image(&service, &swarm, &Ledger::default()), Some("app:2"));
+        let ledger = Ledger { rejected: [("db".to_owned(), "app:2".to_owned())].into(), ..Ledger::default() };
+        assert_eq!(earlier_good_image(&service, &swarm, &ledger), Some("app:0"));
     }
 
     #[test]

@@ -12,6 +12,7 @@ use skep_exec::apply::stack::Manager;
 use skep_stack::health::Assessment;
 use skep_stack::health::ServiceHealth;
 use skep_stack::ledger::{ImageState, Ledger, Standing};
+use skep_stack::stopped_update;
 use skep_view::report::{Cell, Surface, Table, Tone};
 use skep_view::wrap::fitted;
 
@@ -183,7 +184,11 @@ fn about_ledger(ledger: &Ledger, swarm: &SwarmSnapshot) -> Vec<StatusLine> {
                 Tone::Warn,
                 format!("{newer}, which waits for its least age, the window or a pause"),
             ),
-            ImageState::Failed(why) => line(service, Tone::Bad, format!("{newer}, but {why}")),
+            ImageState::Failed(why) => {
+                let mut text = vec![format!("{newer}, but {why}")];
+                text.extend(swarm.service(service).and_then(|own| stopped_update::help(own, record)));
+                line(service, Tone::Bad, text.join("\n"))
+            }
         })
     }));
     if !ledger.paused.is_empty() {

@@ -3,6 +3,7 @@
 use skep_base::words::list;
 use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_event::Command;
+use skep_exec::apply::ledger;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_gate::{Origin, StackChange};
 use skep_plan::cluster::Finding;
@@ -10,6 +11,7 @@ use skep_plan::plan::layout::Layout;
 use skep_stack::compare::compare_services;
 use skep_stack::plan::ServiceChange;
 use skep_stack::sync::labels::FileLabel;
+use skep_stack::taken_back::earlier_good_image;
 
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -107,14 +109,10 @@ fn image_change(work: &ServiceChange) -> Option<ImageChange> {
 /// The help if the swarm has no previous version. With a tag such as `latest`, the older file is the same as today's.
 fn how_to_go_back(services: &[&Service], swarm: &SwarmSnapshot) -> String {
     let mut help = "deploy the older file".to_owned();
+    let ledger = ledger::in_swarm(swarm);
     for service in services {
-        let tasks = swarm.tasks_of(service).filter(|task| task.template().image() != service.spec().image());
-        if let Some(task) = tasks.max_by_key(|task| task.created()) {
-            help += &format!(
-                "; before its last update, {} had `image: {}`",
-                service.name(),
-                task.template().image()
-            );
+        if let Some(image) = earlier_good_image(service, swarm, &ledger) {
+            help += &format!("; before an update, {} had `image: {image}`", service.name());
         }
     }
     help

@@ -8,7 +8,7 @@ use skep_agent::resource::TextChange;
 use skep_base::words::list;
 use skep_inventory::model::NodeName;
 use skep_inventory::yaml::joined;
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{Cause, Finding};
 
 use crate::compare::Change;
 use crate::convert::{Service, Stack};
@@ -188,6 +188,10 @@ fn joined_by_statement(findings: Vec<Finding>) -> Vec<Finding> {
         (names, finding)
     };
     let statement = |(_, finding): &(Vec<String>, Finding)| {
+        // The help of the first would get only that service its image.
+        if finding.cause == Cause::TakenBack {
+            return None;
+        }
         Some(finding.service.as_ref().map_or(&finding.message, |service| &service.statement).clone())
     };
     let groups = joined(findings.into_iter().map(with_name), statement, |all, one| all.0.extend(one.0));
@@ -201,4 +205,19 @@ fn joined_by_statement(findings: Vec<Finding>) -> Vec<Finding> {
         }
     };
     groups.into_iter().map(finding_of_all).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_service_that_keeps_its_image_has_its_own_help() {
+        let of =
+            |name| Finding::of_service(name, "it keeps its image", format!("add `--retry-image {name}`"));
+        let kept = ["web_app", "web_db"].map(|name| of(name).caused_by(Cause::TakenBack));
+        let helps = Vec::from_iter(joined_by_statement(kept.to_vec()).iter().map(Finding::help));
+        assert_eq!(helps, ["add `--retry-image web_app`", "add `--retry-image web_db`"]);
+        assert_eq!(joined_by_statement(vec![of("web_app"), of("web_db")]).len(), 1);
+    }
 }
