@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_agent::backup::folders::{folder_name, is_folder, rule_for};
 use skep_agent::backup::lost::Held;
 use skep_agent::backup::standby::Readiness;
-use skep_agent::backup::volume::Volume;
+use skep_agent::backup::volume::{Volume, VolumeKind};
 use skep_agent::backup::{Entry, Presence, Snapshot, State};
 use skep_agent::facts::hardware::DataDisk;
 use skep_agent::facts::projects::Projects;
@@ -294,7 +294,11 @@ impl Catalog {
 
     /// The refusal for a name that is not what a command needs.
     pub(super) fn unknown(&self, volume: &str, message: String) -> Finding {
-        let own = self.volumes.values().flatten().map(|volume| &volume.name);
+        if let Some(finding) = self.about_replaced_files(volume) {
+            return finding;
+        }
+        let own = self.volumes.values().flatten().filter(|own| own.kind != VolumeKind::SetAside);
+        let own = own.map(|volume| &volume.name);
         let known: Vec<_> = own.chain(self.states.values().flat_map(|state| state.volumes.keys())).collect();
         let known: Vec<_> = known.into_iter().map(String::as_str).filter(|name| *name != volume).collect();
         let in_stack = known.iter().copied().find(|name| name.ends_with(&format!("_{volume}")));
@@ -303,6 +307,18 @@ impl Catalog {
             None => "`skep volume ls` lists the volumes and their backups".to_owned(),
         };
         Finding::new(&[], message, help)
+    }
+
+    /// How to get at the files that a restore has set aside under this name. None for any other name.
+    pub(super) fn about_replaced_files(&self, name: &str) -> Option<Finding> {
+        let (node, replaced) = self.volumes.keys().find_map(|node| {
+            Some((node, self.volume(node, name).filter(|own| own.kind == VolumeKind::SetAside)?))
+        })?;
+        let help = format!(
+            "they are in {} on {node}; stop the service before you copy any of them into its volume",
+            replaced.path.display()
+        );
+        Some(Finding::new(&[], format!("{name} has replaced files, which skep only keeps"), help))
     }
 }
 

@@ -141,6 +141,9 @@ fn refuse_unread_home(catalog: &Catalog, volume: &str) -> Result<(), Finding> {
 }
 
 fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> Result<(), Finding> {
+    if let Some(finding) = catalog.about_replaced_files(volume) {
+        return Err(finding);
+    }
     let (word, files) =
         (typed_word(volume), catalog.measures.get(&(node.clone(), volume.clone())).map(|own| own.files));
     let is_labelled =
