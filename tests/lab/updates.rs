@@ -240,7 +240,8 @@ fn with_settings() {
     let bench = &lab("settings", None);
     let nas = bench.address(NAS);
     let write = |version: &str| {
-        let check = "[ $$V$$V = $$MODE$$(cat /conf) -a ! -f /broken/now ] || exit 1; trap";
+        let check =
+            "[ $$V$$V = $$MODE$$(cat /conf) -a ! -f /broken/now -a ! -f /broken/$$V ] || exit 1; trap";
         let stack = STACK
             .replace("IMAGE", &format!("{nas}:5002/app:{version}\n    environment: [MODE={version}]"))
             .replace("trap", check)
@@ -277,7 +278,13 @@ backup: {{to: nodes, password: {{file: backup.password}}}}\n"
     assert_eq!(bench.on("n2", in_tasks), "1 1 1 precious\n".repeat(2));
 
     write("3");
-    skep(bench, "stack deploy shed").exits(0);
+    skep(bench, "up").exits(0);
+    bench.on("n2", "touch /srv/broken/1");
+    skep(bench, "stack rollback web_db").exits(1).says("`skep stack rollback web_db --data`");
+    skep(bench, "stack rollback shed").exits(1).says("the earlier version has failed").says("--data`");
+    bench.on("n2", "rm /srv/broken/1");
+    skep(bench, WAY_BACK).exits(0);
+
     bench.on("n2", "touch /srv/broken/now");
     skep(bench, "stack rollback shed_db --data").exits(1).never("the last one");
     bench.on("n2", "rm /srv/broken/now");
@@ -352,7 +359,8 @@ fn with_later_changes() {
     write("bad");
     skep(bench, "up").exits(1).says("stack rollback web_db` goes back to its last version");
     skep(bench, "stack rollback web_db").exits(0);
-    skep(bench, "stack rollback web_db").exits(1).says("deploy the older file").never("app:bad");
+    skep(bench, "stack restart web").exits(0);
+    skep(bench, "stack rollback web_db").exits(1).says("or take the older one").never("app:bad");
     write_page(bench, "n2", "between");
     bench.skep(&["up", "--pull", "--retry-image", "web_db"]).says("up --pull --retry-image web_db --yes");
     skep(bench, "up --retry-image web_db").exits(1).prints("web_db has tried this image before");
@@ -379,9 +387,34 @@ fn with_later_changes() {
     skep(bench, "stack restart web").exits(0);
     let refused = skep(bench, "stack rollback web").exits(1).says("the last change of web_db was a restart");
     refused.says("/app:1@sha256:");
-    skep(bench, WAY_BACK).exits(0).prints("the last change of web_db has kept its image");
+    skep(bench, WAY_BACK).exits(0).prints("web_db loses what was written since");
     shows(bench, "n2", "web_db", "between");
+    data_back_after_a_typo(bench, &write);
     two_bad_tags(bench, &write);
+}
+
+/// The update was good, so a rollback of the data does not help. The user gets the lost row from the replaced files.
+fn data_back_after_a_typo(bench: &Bench, write: &dyn Fn(&str)) {
+    publish(bench, "3", "3");
+    write("3");
+    skep(bench, "up").exits(0);
+    write_page(bench, "n2", "newest");
+    let file = fs::read_to_string(bench.file("web.yml")).unwrap();
+    fs::write(bench.file("web.yml"), file.replace("[sh, ", "[typo, ")).unwrap();
+    skep(bench, "up").exits(1);
+    skep(bench, WAY_BACK).exits(1).prints("web_db loses what was written since").says("keeps its settings");
+    skep(bench, WAY_BACK).exits(6).prints("correct its file").never("Nothing to do");
+    write("1");
+    skep(bench, "up").exits(0);
+    shows(bench, "n2", "web_db", "between");
+
+    let replaced = bench.on("n2", "docker volume ls -q | grep skep-old | tail -1");
+    let replaced = replaced.trim();
+    let folder = format!("/var/lib/docker/volumes/{replaced}/_data");
+    for command in [format!("volume restore {replaced}"), format!("volume use {replaced} n2")] {
+        skep(bench, &command).exits(6).prints(&format!("they are in {folder} on n2"));
+    }
+    assert_eq!(bench.on("n2", &format!("cat {folder}/page")), "newest\n");
 }
 
 /// The previous version is the first of them, so a rollback does not help.

@@ -166,7 +166,7 @@ impl Assessment {
         if matches!(self.cause, Cause::UpdateStopped { stop: Stop::RollbackPaused, .. })
             && self.cause.missing_path().is_none()
         {
-            return "its previous version fails too; deploy its file with the last version that has worked"
+            return "the version that it has gone back to fails; deploy its file with the last version that has worked"
                 .to_owned();
         }
         let cure = match self.cause.missing_path() {

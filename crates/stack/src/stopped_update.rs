@@ -11,7 +11,8 @@ pub fn help(service: &Service, record: &ImageRecord) -> Option<String> {
     let has_image = Image::read(service.spec().image()).exact_digest().as_ref() == Some(&record.digest);
     (has_image && service.update() == UpdateState::Paused).then(|| {
         format!(
-            "`skep stack rollback {}` goes back by one update; if you have fixed the cause, `skep up` goes on",
+            "`skep stack rollback {}` goes back by one update, and `--data` takes its data back too; \
+             if you have fixed the cause, `skep up` goes on",
             service.name()
         )
     })

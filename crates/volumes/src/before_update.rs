@@ -114,17 +114,14 @@ pub fn after_rollback(stack: &str, volumes: Vec<String>) -> Job {
     Job::BeforeUpdate(format!("{stack} (taken back)"), String::new(), volumes)
 }
 
+/// The warning of each rollback of data. skep cannot know whether the service has written rows that matter since.
+pub fn lost_writes(service: &str, saved: &Saved<'_>) -> Finding {
+    Finding::warning(format!("{} loses what was written since the update of {service}", saved.volume))
+        .remedy("if a later change is the cause, and not that update, correct the file and deploy it instead")
+}
+
 /// A warning if the restored backup is older than the last change of a service's image. Before that, it ran `previous`.
 pub fn skipped_update(service: &str, saved: &Saved<'_>, running: &str, previous: &str) -> Option<Finding> {
-    if previous == running && running != saved.image {
-        let message = format!(
-            "the last change of {service} has kept its image; this goes back past that change, to the data from before its update"
-        );
-        return Some(
-            Finding::warning(message)
-                .remedy("if that change is the cause, and not the update, leave out `--data`"),
-        );
-    }
     let has_one_tag = without_digest(previous) == without_digest(saved.image);
     let name = |image| if has_one_tag { Image::read(image).short() } else { without_digest(image) };
     let [skipped, gets] = [previous, saved.image].map(name);
@@ -375,7 +372,7 @@ backup: {to: nodes, password: {env: WORD}, volumes: {films: skip, thumbs: cache,
         let message =
             |running, previous| skipped_update("db", &saved, running, previous).map(|it| it.message);
         assert_eq!(message("db:3", "db:2"), None);
-        assert!(message("db:3", "db:3").unwrap().contains("has kept its image"));
+        assert_eq!(message("db:3", "db:3"), None);
         assert!(message("db:4", "db:3").unwrap().contains("past db:3 to db:2"));
         assert!(!message("db:2", "db:1").unwrap().contains("db:1"), "a project has gone back by itself");
     }

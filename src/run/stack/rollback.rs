@@ -1,5 +1,7 @@
 //! `skep stack rollback` and `skep stack restart`: change services without their files.
 
+use std::collections::BTreeSet;
+
 use skep_base::words::list;
 use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_event::Command;
@@ -44,8 +46,8 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
                 Data::AsTheyAre,
                 arguments.timeout,
             );
-            let went_well = Box::pin(deploy).await?;
-            return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
+            let deployed = Box::pin(deploy).await.inspect_err(|failure| flow.run.print_failure(failure));
+            return Ok(flow.end_on_swarm(deployed.map_or_else(|failure| failure.code, exit::of), None).await);
         }
     };
     let (restarted, others): (Vec<_>, Vec<_>) = services.into_iter().partition(|it| was_only_restarted(it));
@@ -56,8 +58,8 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
         let message = format!(
             "the last change of {names} was a restart, and the swarm keeps no version from before it"
         );
-        let help =
-            how_to_go_back(&restarted, &swarm) + "; if it has backups, `--data` goes back past a restart";
+        let help = how_to_go_back(&restarted, &swarm)
+            + "; only if an update has spoilt its data, `--data` goes back past a restart";
         if change.planned.work.is_empty() {
             return Err(Failure::failed(message).help(help));
         }
@@ -73,6 +75,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     let connections = flow.connections();
     let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
     let all = before_update::of_change(&change, &swarm, &Layout::of(&inventory));
+    let with_data = BTreeSet::from_iter(all.iter().map(|precaution| precaution.service.clone()));
     let precautions = before_update::of_undone_rollback(connections, &swarm, all);
     let roll_back = async |executor: &StackExecutor<'_>| {
         Box::pin(before_update::before_deployment(connections, &precautions, IfBackupFails::Ask)).await?;
@@ -85,7 +88,12 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     };
     let went_well = match flow.agree_on_services(QUESTION, decision) {
         Some(change) => {
-            execute::with_images(connections, &manager, &change, arguments.timeout, roll_back).await
+            let runs =
+                execute::with_images(connections, &manager, &change, arguments.timeout, roll_back).await;
+            if !runs && inventory.backup.is_some() {
+                with_data.iter().for_each(|service| flow.run.note(&with_its_data(service)));
+            }
+            runs
         }
         None => false,
     };
@@ -93,6 +101,12 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
         Box::pin(standby::prepare(flow.connections(), &manager)).await;
     }
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+}
+
+fn with_its_data(service: &str) -> String {
+    format!(
+        "if the older image cannot read the data of {service}, `skep stack rollback {service} --data` takes them back too"
+    )
 }
 
 /// None if the service keeps its image. After the swarm's own rollback, the previous image is the one that has failed.
@@ -108,7 +122,7 @@ fn image_change(work: &ServiceChange) -> Option<ImageChange> {
 
 /// The help if the swarm has no previous version. With a tag such as `latest`, the older file is the same as today's.
 fn how_to_go_back(services: &[&Service], swarm: &SwarmSnapshot) -> String {
-    let mut help = "deploy the older file".to_owned();
+    let mut help = "correct its file, or take the older one, and deploy that".to_owned();
     let ledger = ledger::in_swarm(swarm);
     for service in services {
         if let Some(image) = earlier_good_image(service, swarm, &ledger) {

@@ -24,7 +24,7 @@ use skep_stack::compose::Document;
 use skep_stack::project::Remembers;
 use skep_stack::project::folder_file::{FolderFile, with_anonymous};
 
-pub use self::change::ProjectExecutor;
+pub use self::change::{IfItFails, ProjectExecutor};
 pub use self::logs::ContainerLine;
 use super::script::filled;
 use super::stack::START_LIMIT;

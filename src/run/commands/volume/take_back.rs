@@ -12,12 +12,13 @@ use skep_plan::cluster::Finding;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan};
 use skep_stack::compose::Document;
+use skep_stack::health::{Assessment, ServiceHealth};
 use skep_stack::image_needs::{Need, Needs};
 use skep_stack::plan::of_stack;
 use skep_stack::project::{earlier, images};
 use skep_stack::sync::labels::FileLabel;
 use skep_volumes::before_update::{
-    Saved, last_well, skipped_update, version_with, with_earlier_image, with_images,
+    Saved, last_well, lost_writes, skipped_update, version_with, with_earlier_image, with_images,
 };
 use skep_volumes::restore::{self, Restore, Route};
 use skep_volumes::snapshots::{Listed, Moment};
@@ -207,20 +208,13 @@ async fn of_project(
             previous.and_then(|it| skipped_update(&service.name(), saved, service.image(), it.image())),
         );
         if service.image() != saved.image {
-            // A project goes back by itself after a failed update, so this one has run with its new image.
-            let message =
-                format!("{} loses what was written since {} got its image", saved.volume, service.name());
-            let help =
-                "if a later change is the cause, and not that update, correct the file and deploy it instead";
-            plan.warn([Finding::warning(message).remedy(help)]);
             flow.run.note(&format!(
                 "{} gets its earlier image of {} after the restore",
                 service.name(),
                 saved.image
             ));
-            if previous.is_some_and(|previous| previous.image() == saved.image) {
-                flow.run.note(&with_settings(&service.name()));
-            }
+            let go_back = previous.is_some_and(|previous| previous.image() == saved.image);
+            flow.run.note(&about_settings(&service.name(), go_back));
         }
     }
     let is_its_start = |action: &Action| matches!(action, Action::Backup(BackupAction::StartProject { project: own, .. }) if own == project.name);
@@ -288,6 +282,7 @@ fn saved<'c>(
         })?;
         let has_image = image == first.image;
         if has_image && saved.iter().all(|saved| catalog.is_replaced_since(saved)) {
+            refuse_if_it_fails(&catalog.swarm, service)?;
             let volume = typed_word(first.volume);
             connections.run.note(&format!(
                 "{service} has its earlier image, and its data were restored or moved since that update; \
@@ -300,6 +295,15 @@ fn saved<'c>(
     // Of two backups of one volume, the earlier one is from before both updates.
     all.sort_by_key(|(_, saved)| saved.snapshot.time);
     Ok(all)
+}
+
+/// A service that is back already may fail for another cause. Then "Nothing to do" would be a false success.
+fn refuse_if_it_fails(swarm: &SwarmSnapshot, name: &str) -> Result<(), Finding> {
+    let health = swarm.service(name).map(|service| Assessment::of(service, swarm).health);
+    let Some(health) = health.filter(ServiceHealth::needs_help) else { return Ok(()) };
+    let statement = format!("it has its earlier image and data, and fails too: {}", health.summary());
+    let help = format!("`skep stack logs {name}` may show why; correct its file, and deploy it");
+    Err(Finding::of_service(name, statement, help))
 }
 
 async fn restore_plan(
@@ -317,6 +321,7 @@ async fn restore_plan(
         }
     }
     let mut plan = restore::plan(catalog, &wanted, chosen);
+    plan.warn(saved.iter().map(|(service, saved)| lost_writes(service, saved)));
     plan.warn(saved.iter().filter_map(|(service, saved)| later_tries::warning(catalog, service, saved)));
     plan
 }
@@ -339,16 +344,19 @@ async fn plan(
         plan.warn(
             previous.and_then(|it| skipped_update(service.name(), saved, service.spec().image(), it.image())),
         );
-        if version_with(service, saved.image).is_some() {
-            connections.run.note(&with_settings(service.name()));
-        }
+        let go_back = version_with(service, saved.image).is_some();
+        connections.run.note(&about_settings(service.name(), go_back));
         specs.push(with_earlier_image(service, saved.image));
     }
     (with_images(&plan, &changed), specs)
 }
 
-fn with_settings(service: &str) -> String {
-    format!("{service} also gets the settings and files that it had before its update")
+fn about_settings(service: &str, go_back: bool) -> String {
+    if go_back {
+        format!("{service} also gets the settings and files that it had before its update")
+    } else {
+        format!("{service} keeps its settings and files as they are now, also wrong ones")
+    }
 }
 
 async fn backup(

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use skep_docker::SwarmSnapshot;
+use skep_exec::apply::project::IfItFails;
 use skep_exec::apply::stack::Manager;
 use skep_gate::project::{ProjectChange, Rollout};
 use skep_stack::compose::{Document, ProjectService};
@@ -75,8 +76,9 @@ pub(crate) async fn deploy(
     flow.run.show_stack(&shown);
     let Some(mut work) = work else { return Ok(false) };
     match data {
-        Data::Restored => work.may_go_back = false,
+        Data::Restored => work.if_it_fails = IfItFails::Stay,
         Data::AsTheyAre => {
+            work.if_it_fails = IfItFails::UndoRollback;
             let all = before_update::of_project(&work.change, swarm);
             work.precautions = before_update::of_undone_rollback(connections, swarm, all);
             if !flow.may_go_on(QUESTION, shown.is_empty()) {

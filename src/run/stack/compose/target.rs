@@ -8,7 +8,7 @@ use skep_agent::project::read;
 use skep_agent::server::data::Depth;
 use skep_docker::{Container, SwarmSnapshot};
 use skep_engine::Api;
-use skep_exec::apply::project::Compose;
+use skep_exec::apply::project::{Compose, IfItFails};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
 use skep_exec::together::{ProjectQuestion, read_projects};
@@ -194,7 +194,7 @@ impl Target<'_> {
                 transfers,
                 copies: Vec::new(),
                 precautions: Vec::new(),
-                may_go_back: true,
+                if_it_fails: IfItFails::GoBack,
             }),
         ))
     }

@@ -2,7 +2,7 @@
 
 use skep_docker::Member;
 use skep_docker::SwarmSnapshot;
-use skep_exec::apply::project::Compose;
+use skep_exec::apply::project::{Compose, IfItFails};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
 use skep_exec::project::{carry, move_labels};
@@ -31,8 +31,7 @@ pub(crate) struct ProjectWork {
     /// What the volumes on shares may need, with the keys of their services.
     pub(super) copies: Vec<(String, FirstCopy)>,
     pub(super) precautions: Vec<Precaution>,
-    /// False if the last version would spoil the data.
-    pub(super) may_go_back: bool,
+    pub(super) if_it_fails: IfItFails,
 }
 
 impl ProjectWork {
@@ -82,7 +81,7 @@ impl ProjectWork {
         }
         let done = on_node(connections, &change.node, async |session| {
             let mut executor = executor(connections, session, change, how.limit);
-            executor.may_go_back = self.may_go_back;
+            executor.if_it_fails = self.if_it_fails;
             executor.run().await
         })
         .await;

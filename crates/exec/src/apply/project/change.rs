@@ -31,8 +31,19 @@ pub struct ProjectExecutor<'a> {
     change: &'a Allowed<ProjectChange>,
     pub(super) waiting: Waiting<'a>,
     pub(super) inventory: &'a Inventory,
-    /// Whether the last version runs again if a deployment fails.
-    pub may_go_back: bool,
+    /// What happens if the wanted version fails.
+    pub if_it_fails: IfItFails,
+}
+
+/// What happens if the wanted version of a project fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum IfItFails {
+    /// The last version runs again.
+    GoBack,
+    /// The last version runs again, and it is the newer one.
+    UndoRollback,
+    /// The wanted version stays, because the last one would spoil the data.
+    Stay,
 }
 
 impl<'a> ProjectExecutor<'a> {
@@ -44,7 +55,7 @@ impl<'a> ProjectExecutor<'a> {
         inventory: &'a Inventory,
     ) -> Self {
         let compose = Compose::new(session, &change.shown.stack);
-        Self { compose, change, waiting, inventory, may_go_back: true }
+        Self { compose, change, waiting, inventory, if_it_fails: IfItFails::GoBack }
     }
 
     /// Sends the files of a deployment, and lets Compose check them. No container stops for that.
@@ -170,7 +181,7 @@ impl<'a> ProjectExecutor<'a> {
             return Err(self.still_starting(rollout, key));
         }
         let has_failed = changed.iter().any(|key| outcome.fault.is_some() || outcome.failed.contains(key));
-        if has_failed && has_way_back && self.may_go_back {
+        if has_failed && has_way_back && self.if_it_fails != IfItFails::Stay {
             let cause = outcome.fault.map(|fault| format!(" ({})", fault.cause)).unwrap_or_default();
             return Err(self.go_back(home, rollout, &cause).await);
         }
@@ -279,18 +290,25 @@ impl<'a> ProjectExecutor<'a> {
     /// Returns what has become of the project.
     async fn go_back(&self, home: &Home, rollout: &Rollout, cause: &str) -> Fault {
         let name = self.compose.name;
+        let (version, help) = if self.if_it_fails == IfItFails::UndoRollback {
+            (
+                "earlier",
+                format!(
+                    "if it cannot read the newer data, `skep stack rollback {name} SERVICE --data` takes them back too"
+                ),
+            )
+        } else {
+            ("new", "correct the files, and deploy it again".to_owned())
+        };
+        let failure = format!("the {version} version has failed{cause}");
         let why_not = match Box::pin(self.run_last_version(home, rollout)).await {
             Ok(failed) if failed.is_empty() => {
-                return Fault::new(
-                    name,
-                    format!("the new version has failed{cause}, so the last one runs again"),
-                )
-                .help("correct the files, and deploy it again");
+                return Fault::new(name, format!("{failure}, so the last one runs again")).help(help);
             }
             Ok(failed) => failed.join(", "),
             Err(fault) => fault.cause,
         };
-        Fault::new(name, format!("the new version has failed{cause}, and so has the last one: {why_not}"))
+        Fault::new(name, format!("{failure}, and so has the last one: {why_not}"))
             .help(format!("see `skep stack ps {name}` and `skep stack logs {name}`"))
     }
 
