@@ -282,5 +282,8 @@ fn logs(bench: &Bench) {
     follower.kill().unwrap();
     follower.wait().unwrap();
     assert!(has_new_task);
-    bench.skep(&["stack", "rollback", "web_z", "-y"]).exits(0).never("tasks keep running");
+
+    let restarted = bench.on("n2", "docker ps -q -f name=web_z");
+    bench.skep(&["stack", "rollback", "web_z", "-y"]).exits(1).says("the last change of web_z was a restart");
+    assert_eq!(bench.on("n2", "docker ps -q -f name=web_z"), restarted);
 }
