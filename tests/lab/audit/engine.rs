@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::data;
+use super::{advises, data};
 use crate::support::{Bench, Run, Test};
 
 pub(super) fn trials() -> Vec<Test> {
@@ -106,8 +106,7 @@ fn finds(said: &[Value], expected: &[(&str, &str, &str, &str, &str)]) {
                 && verdict["message"].as_str().expect("a message").contains(message)
         });
         let found = found.unwrap_or_else(|| panic!("{check} of {names} is not in {said:#?}"));
-        let mut remedies = found["remedy"].as_array().expect("remedies").iter().filter_map(Value::as_str);
-        assert!(remedies.any(|text| text.contains(remedy)), "{found:#}");
+        assert!(advises(found, remedy), "{found:#}");
         assert!(!found["evidence"].as_array().expect("evidence").is_empty(), "{found:#}");
     }
     assert_eq!(said.len(), expected.len(), "{said:#?}");

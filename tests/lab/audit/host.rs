@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::Value;
 use skep::audit::{CHECKS, Family};
 
+use super::advises;
 use crate::support::{Bench, Test};
 
 pub(super) fn trials() -> Vec<Test> {
@@ -37,7 +38,7 @@ fn hosts() {
         let Some(verdict) = found.iter().find(fits) else {
             panic!("{check} did not find {severity} {message:?} on {nodes}: {found:#?}")
         };
-        assert!(verdict["remedy"].to_string().contains(remedy), "{verdict:#?}");
+        assert!(advises(verdict, remedy), "{verdict:#?}");
         assert!(verdict["evidence"].as_array().is_some_and(|seen| !seen.is_empty()), "{verdict:#?}");
     }
     bench.skep(&["audit", "--no-ports"]).exits(4);
@@ -57,7 +58,7 @@ fn copied_card(bench: &Bench) {
         let twins = |verdict: &&Value| verdict["check"] == check && verdict["severity"] == "error";
         let verdict = found.iter().find(twins).unwrap_or_else(|| panic!("{check}: {found:#?}"));
         assert_eq!(names(verdict), "n1 n2");
-        assert!(verdict["remedy"].to_string().contains(remedy), "{verdict:#?}");
+        assert!(advises(verdict, remedy), "{verdict:#?}");
     }
     assert!(!format!("{found:?}").contains(id.trim()), "the machine-id is spread");
 }
