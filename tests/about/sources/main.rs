@@ -2,7 +2,6 @@
 
 mod architecture;
 mod files;
-mod library;
 mod lives;
 mod manual;
 mod raw_json;
