@@ -16,6 +16,7 @@ if [ "${1-}" != inside ]; then
     exec unshare --mount --propagation private --pid --fork --kill-child --mount-proc sh "$0" inside
 fi
 
+@MACHINE_ID@
 mount -t overlay overlay -o lowerdir=@BASE@,upperdir=@DIR@/upper,workdir=@DIR@/work @DIR@/root
 while :; do
     status=0

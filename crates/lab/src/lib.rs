@@ -27,6 +27,9 @@ mod recipe;
 mod release;
 mod sources;
 mod state;
+#[cfg(target_os = "linux")]
+#[cfg(test)]
+mod testing;
 mod up;
 
 use std::fs;

@@ -283,6 +283,7 @@ impl<'a> Unit<'a> {
         let nspawn = self.nspawn_arguments().join(" \\\n            ");
         let only_v2 = Release::of_tree(&self.node.base).is_some_and(|release| release.only_cgroup_v2);
         include_str!("launch.sh")
+            .replace("@MACHINE_ID@", include_str!("machine_id.sh"))
             .replace("@ONLY_V2@", if only_v2 { " SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1" } else { "" })
             .replace("@GROUPS@", &groups.join(" "))
             .replace("@LAUNCH@", cgroup::LAUNCH)
@@ -388,6 +389,29 @@ mod tests {
         let state = state();
         let unit = Unit::new(Path::new("/l/dev"), &state, &state.nodes[0]);
         insta::assert_snapshot!(unit.launch_script(&["/sys/fs/cgroup/skep-lab-000005".into()]));
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn the_launcher_sees_a_machine_id_and_the_computer_keeps_its_file() {
+        use super::super::testing::{bind, with_private_mounts};
+        let valid = "0123456789abcdef0123456789abcdef\n";
+        let zeros = "0".repeat(32);
+        for content in [None, Some(""), Some("uninitialized\n"), Some(&zeros), Some(valid)] {
+            let (etc, node) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+            let file = etc.path().join("machine-id");
+            if let Some(content) = content {
+                fs::write(&file, content).unwrap();
+            }
+            let script = include_str!("machine_id.sh").replace("@DIR@", node.path().to_str().unwrap());
+            with_private_mounts(|| {
+                bind(etc.path(), Path::new("/etc"));
+                let seen = short("sh", &["-euc", &(script + "cat /etc/machine-id")]).unwrap();
+                assert!(seen.len() == 33 && u128::from_str_radix(seen.trim(), 16).unwrap() > 0, "{seen}");
+                assert_eq!(seen == valid, content == Some(valid));
+            });
+            assert_eq!(fs::read_to_string(&file).ok().as_deref(), content);
+        }
     }
 
     #[test]
