@@ -12,6 +12,7 @@ use super::error::{LabError, at};
 use super::lock::Lock;
 use super::recipe::Recipe;
 use super::state::write_atomically;
+use super::tree::remove;
 use super::{Progress, machine::image};
 
 /// The folder with the finished trees. They may be removed if no lab exists.
@@ -187,14 +188,4 @@ fn write(path: &Path, text: &str) -> Result<(), LabError> {
 
 fn mode(path: &Path, mode: u32) -> Result<(), LabError> {
     at(fs::set_permissions(path, Permissions::from_mode(mode)), "change the mode of", path)
-}
-
-/// Removes a file or a tree, if there is one.
-fn remove(path: &Path) -> Result<(), LabError> {
-    let result = match path.symlink_metadata() {
-        Ok(found) if found.is_dir() => fs::remove_dir_all(path),
-        Ok(_) => fs::remove_file(path),
-        Err(_) => Ok(()),
-    };
-    at(result, "remove", path)
 }

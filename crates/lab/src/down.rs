@@ -1,14 +1,13 @@
 //! Removes labs.
 
-use std::fs;
 use std::panic::resume_unwind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread;
 
-use super::error::{LabError, at};
+use super::error::LabError;
 use super::node::Unit;
 use super::state::{self, State, remove_file, with_suffix};
-use super::{Lab, cgroup, lab_lock, network, network_lock, parameters};
+use super::{Lab, cgroup, lab_lock, network, network_lock, parameters, tree};
 
 /// Removes the lab in this folder. Returns whether there was anything to remove.
 pub(super) fn remove(folder: &Path) -> Result<bool, LabError> {
@@ -32,6 +31,7 @@ pub(super) fn remove(folder: &Path) -> Result<bool, LabError> {
 impl Lab {
     fn remove_all(&self) -> Result<(), LabError> {
         let id = &self.state.id;
+        self.require_no_mounts()?;
         self.end_nodes()?;
         let network = network_lock()?;
         // Every step runs, even if others fail. The state file stays until all steps have succeeded.
@@ -42,9 +42,19 @@ impl Lab {
         self.remove_files()
     }
 
+    fn nodes_dir(&self) -> PathBuf {
+        self.folder.join("nodes")
+    }
+
+    /// Checks all trees of the lab before the first change, so that a refusal leaves the lab running.
+    fn require_no_mounts(&self) -> Result<(), LabError> {
+        tree::require_no_mounts(&self.nodes_dir())?;
+        self.units().try_for_each(|unit| tree::require_no_mounts(&unit.runtime_dir()))
+    }
+
     /// Ends all nodes at the same time, because the kernel needs a second or two for a node with an engine.
     fn end_nodes(&self) -> Result<(), LabError> {
-        let end = |unit: Unit<'_>| unit.stop().and_then(|()| unit.remove_leftovers());
+        let end = |unit: Unit<'_>| unit.stop().and_then(|()| tree::remove(&unit.runtime_dir()));
         thread::scope(|scope| {
             let ends: Vec<_> = self.units().map(|unit| scope.spawn(move || end(unit))).collect();
             ends.into_iter().try_for_each(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
@@ -53,11 +63,13 @@ impl Lab {
 
     /// Removes only what skep created. The state file is the last one, so that an interrupted removal can be repeated.
     fn remove_files(&self) -> Result<(), LabError> {
-        let nodes = self.folder.join("nodes");
-        if nodes.exists() && fs::remove_dir_all(&nodes).is_err() {
+        let nodes = self.nodes_dir();
+        if tree::remove(&nodes).is_err() {
+            // chattr would enter mounts, too.
+            tree::require_no_mounts(&nodes)?;
             // The mount point of a disk is immutable.
             let _ = super::command::short("chattr", &["-R", "-f", "-i", &nodes.to_string_lossy()]);
-            at(fs::remove_dir_all(&nodes), "remove", &nodes)?;
+            tree::remove(&nodes)?;
         }
         let public = with_suffix(&self.key(), ".pub");
         for file in [self.inventory(), self.known_hosts(), public, self.key()] {

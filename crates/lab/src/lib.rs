@@ -30,6 +30,7 @@ mod state;
 #[cfg(target_os = "linux")]
 #[cfg(test)]
 mod testing;
+mod tree;
 mod up;
 
 use std::fs;

@@ -245,10 +245,9 @@ impl<'a> Unit<'a> {
         network::remove_device(&veth(&self.machine_name()))
     }
 
-    /// Removes the node's files that systemd-nspawn left under /run. It removes them itself, unless it is killed.
-    pub(super) fn remove_leftovers(&self) -> Result<(), LabError> {
-        let dir = Path::new("/run/systemd/nspawn/propagate").join(self.machine_name());
-        if dir.is_dir() { at(fs::remove_dir_all(&dir), "remove", &dir) } else { Ok(()) }
+    /// The node's folder under /run. systemd-nspawn removes it, unless it is killed.
+    pub(super) fn runtime_dir(&self) -> PathBuf {
+        Path::new("/run/systemd/nspawn/propagate").join(self.machine_name())
     }
 
     /// The last lines of the node's console.

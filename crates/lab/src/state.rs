@@ -37,6 +37,10 @@ impl Id {
         Self(format!("{number:06x}"))
     }
 
+    fn is_valid(&self) -> bool {
+        self.0.len() == 6 && self.0.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
     pub(super) fn number(&self) -> u32 {
         u32::from_str_radix(&self.0, 16).unwrap_or_default()
     }
@@ -166,7 +170,12 @@ fn parse(text: &str) -> Result<State, String> {
     if versioned.version != VERSION {
         return Err(format!("it has version {}, this skep reads {VERSION}", versioned.version));
     }
-    serde_json::from_str(text).map_err(|error| error.to_string())
+    let state: State = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    // The ID becomes a part of paths that are removed.
+    if !state.id.is_valid() {
+        return Err(format!("its ID `{}` is not six hexadecimal digits", state.id));
+    }
+    Ok(state)
 }
 
 /// The folder of all labs: `SKEP_LAB_DIR`, or `skep/lab` in the user's state directory (XDG base directories).
@@ -260,6 +269,12 @@ mod tests {
             let error = parse(text).unwrap_err();
             assert!(error.contains(cause), "{text}: {error}");
         }
+    }
+
+    #[test]
+    fn an_id_that_leads_to_another_path_is_refused() {
+        let text = serde_json::to_string(&state()).unwrap().replace("000005", "/../..");
+        assert!(parse(&text).unwrap_err().contains("hexadecimal"));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::super::arch::Arch;
 use super::super::command::{checked, tool};
 use super::super::error::{LabError, at};
+use super::super::tree::remove;
 use super::loader;
 
 /// Packages that every machine has in addition to those of other nodes.
@@ -105,7 +106,7 @@ pub(in super::super) fn make(arch: Arch, tree: &Path, image: &Path) -> Result<()
     command.args(["-q", "-F", "-t", "ext4", "-m", "0", "-L", "skep-lab", "-d"]).arg(tree);
     command.arg(format!("-Eoffset={}", GAP << 20)).arg(&disk).arg(format!("{}M", DISK - GAP));
     checked(&mut command, "", LIMIT, &mut |_| ())?;
-    at(fs::remove_dir_all(tree), "remove", tree)
+    remove(tree)
 }
 
 /// The first sector of the disk: a "DOS" partition table, which fdisk(8) and U-Boot know. It has one bootable partition
