@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use super::command::{feed, short, tool};
 use super::error::LabError;
-use super::state::Id;
+use super::state::{BRIDGE_PREFIX, Id};
 
 /// The ranges for the networks of labs. Docker's own address pools begin at 172.17.0.0 and 192.168.0.0 for bridges and
 /// at 10.0.0.0 for overlays (docs.docker.com, "default address pools"), so Docker never takes 172.16.
@@ -68,6 +68,12 @@ fn parse_routes(json: &str) -> Vec<Ipv4Net> {
         })
         .filter(|net| net.prefix_len() > 0)
         .collect()
+}
+
+/// Whether the output of `ip -brief link show type bridge` has a bridge that does not belong to a lab.
+fn lists_other_bridge(listing: &str) -> bool {
+    let mut names = listing.lines().filter_map(|line| line.split_whitespace().next());
+    names.any(|name| !name.starts_with(BRIDGE_PREFIX))
 }
 
 /// The IPv4 name servers of a resolv.conf(5), without those on loopback, which nodes cannot reach.
@@ -128,6 +134,11 @@ pub(super) fn resolvers() -> Vec<Ipv4Addr> {
 pub(super) fn device_exists(name: &str) -> bool {
     // Do not use /sys/class/net: it shows the network namespace in which it was mounted.
     if_nametoindex(name).is_ok()
+}
+
+/// Whether this computer has a bridge that does not belong to a lab.
+pub(super) fn has_other_bridge() -> Result<bool, LabError> {
+    Ok(lists_other_bridge(&short("ip", &["-brief", "link", "show", "type", "bridge"])?))
 }
 
 /// Creates the bridge, the table and the accept rules, if they are missing.
@@ -219,6 +230,16 @@ mod tests {
                        {"type":"local","dst":"127.0.0.1"},{"type":"local","dst":"127.0.0.0/8"},{"dst":"0.0.0.0/0"}]"#;
         assert_eq!(parse_routes(json), [net("192.0.2.0/24"), net("127.0.0.1/32"), net("127.0.0.0/8")]);
         assert_eq!(parse_routes(""), []);
+    }
+
+    #[test]
+    fn bridges_of_other_programs_are_seen() {
+        let lab = "skep-000005      UP             02:5b:e9:00:00:05 <BROADCAST,MULTICAST,UP,LOWER_UP> \n";
+        let docker =
+            "docker0          DOWN           02:42:5c:11:0a:01 <NO-CARRIER,BROADCAST,MULTICAST,UP> \n";
+        assert!(!lists_other_bridge(""));
+        assert!(!lists_other_bridge(lab));
+        assert!(lists_other_bridge(&[lab, docker].concat()));
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Raises kernel parameters of this computer that are too low for labs, and restores them after the last lab.
+//! Raises kernel parameters of this computer that are too low for labs, and restores them after the last lab,
+//! unless something else has come to rely on them.
 //!
 //! The old value, and the labs that rely on the new one, are recorded in a note under /run, because a reboot resets
 //! both the parameter and the note. Callers must hold the network lock.
@@ -10,16 +11,30 @@ use serde::{Deserialize, Serialize};
 
 use super::error::{LabError, at};
 use super::lock::RUN;
+use super::network;
 use super::state::{Id, write_atomically};
 
-/// Parameters with the minimum that labs need. Nodes need forwarding to reach other networks. Each node's systemd takes
-/// about twelve inotify instances, and the usual limit for the whole computer is 128.
-const NEEDED: &[(&str, u64)] = &[("net/ipv4/ip_forward", 1), ("fs/inotify/max_user_instances", 4096)];
+/// The parameters that labs need.
+fn all() -> [Parameter; 2] {
+    [
+        // Nodes need forwarding to reach other networks.
+        Parameter { is_needed_by_others: others_may_forward, ..Parameter::new("net/ipv4/ip_forward", 1) },
+        // Each node's systemd takes about twelve instances, and the usual limit for the whole computer is 128.
+        Parameter::new("fs/inotify/max_user_instances", 4096),
+    ]
+}
+
+/// Whether Docker runs, or this computer has a bridge of Podman, libvirt or the like. If such a program starts while a
+/// lab is up, it finds forwarding switched on, and leaves no sign that it needs it.
+fn others_may_forward() -> bool {
+    Path::new("/run/docker.pid").exists() || network::has_other_bridge().unwrap_or(true)
+}
 
 struct Parameter {
     file: PathBuf,
     note: PathBuf,
     least: u64,
+    is_needed_by_others: fn() -> bool,
 }
 
 /// The old value of a parameter, and the labs that need a higher one.
@@ -31,23 +46,24 @@ struct Note {
 
 /// Raises all parameters that are too low, and records that this lab needs them.
 pub(super) fn acquire(id: &Id) -> Result<(), LabError> {
-    all().try_for_each(|parameter| parameter.acquire(id))
+    all().iter().try_for_each(|parameter| parameter.acquire(id))
 }
 
 /// Records that this lab no longer needs the parameters. After the last lab, restores the old values.
 pub(super) fn release(id: &Id) -> Result<(), LabError> {
-    all().try_for_each(|parameter| parameter.release(id))
-}
-
-fn all() -> impl Iterator<Item = Parameter> {
-    NEEDED.iter().map(|(name, least)| Parameter {
-        file: Path::new("/proc/sys").join(name),
-        note: Path::new(RUN).join(format!("lab-{}.json", name.replace('/', "."))),
-        least: *least,
-    })
+    all().iter().try_for_each(|parameter| parameter.release(id))
 }
 
 impl Parameter {
+    fn new(name: &str, least: u64) -> Self {
+        Self {
+            file: Path::new("/proc/sys").join(name),
+            note: Path::new(RUN).join(format!("lab-{}.json", name.replace('/', "."))),
+            least,
+            is_needed_by_others: || false,
+        }
+    }
+
     fn acquire(&self, id: &Id) -> Result<(), LabError> {
         let text = at(fs::read_to_string(&self.file), "read", &self.file)?;
         // A value that is not a number cannot be too low.
@@ -74,7 +90,11 @@ impl Parameter {
         if !note.users.is_empty() {
             return if note.users.len() == users { Ok(()) } else { self.write(&note) };
         }
-        at(fs::write(&self.file, note.before.to_string()), "write", &self.file)?;
+        let now = at(fs::read_to_string(&self.file), "read", &self.file)?;
+        let is_set_by_skep = now.trim() == self.least.to_string();
+        if is_set_by_skep && !(self.is_needed_by_others)() {
+            at(fs::write(&self.file, note.before.to_string()), "write", &self.file)?;
+        }
         at(fs::remove_file(&self.note), "remove", &self.note)
     }
 
@@ -92,7 +112,8 @@ mod tests {
     use super::*;
 
     fn parameter(dir: &Path, value: &str) -> Parameter {
-        let parameter = Parameter { file: dir.join("value"), note: dir.join("note.json"), least: 1024 };
+        let parameter =
+            Parameter { file: dir.join("value"), note: dir.join("note.json"), ..Parameter::new("", 1024) };
         fs::write(&parameter.file, value).unwrap();
         parameter
     }
@@ -114,6 +135,27 @@ mod tests {
         assert_eq!(value(&own), "1024");
         own.release(&b).unwrap();
         assert_eq!(value(&own), "128");
+        assert!(!own.note.exists());
+    }
+
+    #[test]
+    fn a_value_that_others_need_stays() {
+        let dir = tempfile::tempdir().unwrap();
+        let own = Parameter { is_needed_by_others: || true, ..parameter(dir.path(), "128\n") };
+        own.acquire(&Id::from_number(1)).unwrap();
+        own.release(&Id::from_number(1)).unwrap();
+        assert_eq!(value(&own), "1024");
+        assert!(!own.note.exists());
+    }
+
+    #[test]
+    fn a_value_that_someone_has_set_later_stays() {
+        let dir = tempfile::tempdir().unwrap();
+        let own = parameter(dir.path(), "128\n");
+        own.acquire(&Id::from_number(1)).unwrap();
+        fs::write(&own.file, "8192\n").unwrap();
+        own.release(&Id::from_number(1)).unwrap();
+        assert_eq!(value(&own), "8192\n");
         assert!(!own.note.exists());
     }
 

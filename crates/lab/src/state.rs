@@ -17,6 +17,8 @@ use super::error::{LabError, at};
 const VERSION: u32 = 1;
 /// The maximum number of nodes in a lab. The addresses from .11 on in a /24 network are enough for them.
 pub(super) const MOST_NODES: usize = 200;
+/// The start of the name of each lab's bridge.
+pub(super) const BRIDGE_PREFIX: &str = "skep-";
 
 /// The ID of a lab: six hexadecimal digits, which are in the names of everything that the lab creates outside its
 /// folder. They fit into the 15 characters of a device name, and differ between folders.
@@ -47,7 +49,7 @@ impl Id {
 
     /// The lab's bridge.
     pub(super) fn bridge(&self) -> String {
-        format!("skep-{}", self.0)
+        format!("{BRIDGE_PREFIX}{}", self.0)
     }
 
     /// The bridge's own hardware address, a locally administered one.
