@@ -63,6 +63,18 @@ pub(super) fn remove(id: &Id) -> Result<(), LabError> {
     Ok(())
 }
 
+/// The IDs of the processes in the lab's [`LAUNCH`] group. Version 2 of cgroups lists a process that this PID namespace
+/// cannot see as 0.
+pub(super) fn launchers(id: &Id) -> Result<Vec<u32>, LabError> {
+    let mut pids = Vec::new();
+    for hierarchy in hierarchies()? {
+        let list = hierarchy.at.join(id.cgroup()).join(LAUNCH).join("cgroup.procs");
+        let list = fs::read_to_string(list).unwrap_or_default();
+        pids.extend(list.lines().filter_map(|line| line.parse::<u32>().ok()));
+    }
+    Ok(pids)
+}
+
 /// Thaws the paused containers of a node that was killed. With version 1 of cgroups, their processes only end then.
 pub(super) fn thaw(id: &Id, node: &str) -> Result<(), LabError> {
     let hierarchies = hierarchies()?;

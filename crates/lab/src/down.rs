@@ -31,6 +31,7 @@ pub(super) fn remove(folder: &Path) -> Result<bool, LabError> {
 impl Lab {
     fn remove_all(&self) -> Result<(), LabError> {
         let id = &self.state.id;
+        self.require_own_processes()?;
         self.require_no_mounts()?;
         self.end_nodes()?;
         let network = network_lock()?;
@@ -83,3 +84,7 @@ impl Lab {
         state::remove_unfinished(&self.folder)
     }
 }
+
+#[cfg(target_os = "linux")]
+#[cfg(test)]
+mod tests;

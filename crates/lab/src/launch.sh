@@ -13,7 +13,7 @@ join() {
 
 if [ "${1-}" != inside ]; then
     join @LAUNCH@
-    exec unshare --mount --propagation private --pid --fork --kill-child --mount-proc sh "$0" inside
+    exec setsid --fork unshare --mount --propagation private --pid --fork --kill-child --mount-proc sh "$0" inside
 fi
 
 @MACHINE_ID@

@@ -20,11 +20,13 @@ mod lock;
 mod machine;
 mod network;
 mod node;
+mod ownership;
 mod parameters;
 mod prerequisites;
 mod process;
 mod recipe;
 mod release;
+mod signal;
 mod sources;
 mod state;
 #[cfg(target_os = "linux")]
@@ -168,7 +170,8 @@ pub fn find(name: &str) -> Result<Option<Lab>, LabError> {
 }
 
 /// Ends the nodes of the lab and removes everything that the lab created, even if the lab is incomplete or skep was
-/// killed in between. Returns whether there was anything to remove.
+/// killed in between. Returns whether there was anything to remove. Fails without a change if something is mounted in
+/// the nodes' folders, or if skep cannot identify the nodes' processes from here.
 pub fn down(name: &str) -> Result<bool, LabError> {
     down::remove(&state::folder(name)?)
 }
@@ -290,6 +293,7 @@ impl Lab {
 
     /// Switches a node off like a power cut: nothing in it can shut down properly.
     pub fn stop_node(&self, node: &str) -> Result<(), LabError> {
+        self.require_own_processes()?;
         self.unit(node)?.stop()
     }
 

@@ -120,7 +120,8 @@ impl Unit<'_> {
             prefer(&group);
             script += &format!("echo 0 >{}/{}/cgroup.procs\n", group.display(), cgroup::LAUNCH);
         }
-        script += &format!("exec {}\n", self.emulator(arch, accelerator, &tap).join(" \\\n    "));
+        let emulator = self.emulator(arch, accelerator, &tap).join(" \\\n    ");
+        script += &format!("exec setsid --fork {emulator}\n");
         write_atomically(&self.launcher(), &script, 0o755)?;
         self.spawn_launcher()
     }
@@ -181,14 +182,14 @@ impl Unit<'_> {
         Path::new(lock::RUN).join(self.state().id.machine(&self.name()))
     }
 
-    /// The emulator's PID file. Only the emulator has this path as an argument.
+    /// The emulator's PID file. The emulator has this path as an argument.
     pub(super) fn pid_file(&self) -> PathBuf {
         self.dir().join("machine.pid")
     }
 
     /// The emulator's process ID on this computer.
     pub(super) fn emulator_pid(&self) -> Option<u32> {
-        process::marked(&[self.pid_file().display().to_string()]).first().copied()
+        process::marked(&self.marks_with(vec![self.pid_file().display().to_string()])).first().copied()
     }
 }
 

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use super::command::{run, short, tail, tool};
 use super::error::{LabError, at};
 use super::network::{gateway, node_address, resolvers, veth};
+use super::process::Marks;
 use super::release::Release;
 use super::state::{NodeState, State, remove_file, with_suffix, write_atomically};
 use super::{arch::Arch, base, cgroup, machine, network, process};
@@ -102,12 +103,18 @@ impl<'a> Unit<'a> {
         format!("--directory={}", self.root().display())
     }
 
-    fn marks(&self) -> [String; 2] {
+    /// The marks of the node's processes that have one of these arguments.
+    pub(super) fn marks_with(&self, arguments: Vec<String>) -> Marks {
+        Marks { group: self.state.id.cgroup(), arguments }
+    }
+
+    /// The marks of the node's launcher, and of its systemd-nspawn or emulator.
+    pub(super) fn marks(&self) -> Marks {
         let second = match self.node.machine {
             Some(_) => self.pid_file().display().to_string(),
             None => self.directory_mark(),
         };
-        [self.launcher().display().to_string(), second]
+        self.marks_with(vec![self.launcher().display().to_string(), second])
     }
 
     /// Whether any process of the node exists, even if it is only the one that starts the node.
@@ -117,7 +124,7 @@ impl<'a> Unit<'a> {
 
     /// The process ID of the node's init on this computer. None if the node is off.
     pub(super) fn init(&self) -> Option<u32> {
-        process::init_below(&self.directory_mark())
+        process::init_below(&self.marks_with(vec![self.directory_mark()]))
     }
 
     /// The process ID of the node's init, or of a machine's emulator. The node ends with this process. None if the node
@@ -209,12 +216,13 @@ impl<'a> Unit<'a> {
         self.spawn_launcher()
     }
 
-    /// Runs the launcher. Its output goes to the console's file.
+    /// Runs the launcher, which goes into the background once it is in the lab's control group. Its output goes to the
+    /// console's file.
     pub(super) fn spawn_launcher(&self) -> Result<(), LabError> {
         let console = self.console();
         let log = at(OpenOptions::new().create(true).append(true).open(&console), "open", &console)?;
         let errors = at(log.try_clone(), "open", &console)?;
-        let mut command = tool("setsid");
+        let mut command = tool("sh");
         let path = command
             .get_envs()
             .find(|(name, _)| *name == "PATH")
@@ -222,15 +230,15 @@ impl<'a> Unit<'a> {
             .map(ToOwned::to_owned);
         // Nodes may run for days. They must not keep the caller's environment, which may contain secrets.
         command.env_clear().env("PATH", path.unwrap_or_default());
-        command.args(["--fork", "sh"]).arg(self.launcher());
+        command.arg(self.launcher());
         command.stdin(Stdio::null()).stdout(log).stderr(errors);
         let spawned = command.status();
-        let status = spawned.map_err(|source| LabError::Spawn { program: "setsid".into(), source })?;
+        let status = spawned.map_err(|source| LabError::Spawn { program: "sh".into(), source })?;
         if status.success() {
             return Ok(());
         }
         Err(LabError::Command {
-            program: "setsid sh launch.sh".into(),
+            program: "sh launch.sh".into(),
             status: status.to_string(),
             tail: self.console_tail(),
         })
@@ -417,8 +425,8 @@ mod tests {
     fn the_marks_are_arguments_of_what_is_started() {
         let state = state();
         let unit = Unit::new(Path::new("/l/dev"), &state, &state.nodes[0]);
-        assert_eq!(unit.marks()[0], "/l/dev/nodes/n2/launch.sh");
-        assert!(unit.nspawn_arguments().contains(&unit.marks()[1]));
+        assert_eq!(unit.marks().arguments[0], "/l/dev/nodes/n2/launch.sh");
+        assert!(unit.nspawn_arguments().contains(&unit.marks().arguments[1]));
     }
 
     #[test]

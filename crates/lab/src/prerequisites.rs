@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::arch::Arch;
 use super::command::{checked, run, short, tool};
 use super::error::LabError;
-use super::{network, state};
+use super::{network, signal, state};
 
 const INSTALL_LIMIT: Duration = Duration::from_mins(15);
 
@@ -109,8 +109,8 @@ fn apt(args: &[&str], on_progress: &mut dyn FnMut(&str)) -> Result<(), LabError>
 /// Why this computer cannot run labs, in one sentence with the fix. None if it can. Some checks need programs that may
 /// still be [`missing`]. They are skipped until these programs are installed.
 pub fn unavailable() -> Option<String> {
-    let checks: [fn() -> Result<(), String>; 6] =
-        [is_linux, is_root, has_apt, has_resolver, has_overlay, may_make_namespaces];
+    let checks: [fn() -> Result<(), String>; 7] =
+        [is_linux, is_root, has_own_proc, has_apt, has_resolver, has_overlay, may_make_namespaces];
     checks.into_iter().find_map(|check| check().err())
 }
 
@@ -123,6 +123,10 @@ fn is_root() -> Result<(), String> {
         !nix::unistd::geteuid().is_root(),
         "lab nodes need namespaces and a bridge: run skep as root (`sudo skep lab …`)",
     )
+}
+
+fn has_own_proc() -> Result<(), String> {
+    signal::require_own_proc(Path::new("/proc"))
 }
 
 fn has_apt() -> Result<(), String> {

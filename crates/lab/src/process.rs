@@ -1,5 +1,5 @@
-//! Finds and ends the processes of a node. They have an argument that no other process has: a path in the lab's folder.
-//! A recorded process ID would not be safe, because the kernel may have given it to another process.
+//! Finds and ends the processes of a node. A recorded process ID would not be safe, because the kernel may have given
+//! it to another process.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,12 +8,34 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-
 use super::error::LabError;
+use super::signal;
 
 const KILL_LIMIT: Duration = Duration::from_secs(20);
+
+/// What identifies the processes of a node: they are in the lab's control group, and have one of the arguments.
+#[derive(Debug)]
+pub(super) struct Marks {
+    /// The name of the lab's control group. An editor or a `tail` may have the same argument, but is not in this group.
+    pub(super) group: String,
+    /// Arguments with a path in the node's folder. They differ between the nodes of a lab.
+    pub(super) arguments: Vec<String>,
+}
+
+impl Marks {
+    fn matches(&self, process: &Process) -> bool {
+        process.is_in(&self.group) && self.is_in_arguments_of(process)
+    }
+
+    fn is_in_arguments_of(&self, process: &Process) -> bool {
+        self.arguments.iter().any(|argument| process.has_argument(argument))
+    }
+
+    /// Whether the process with this ID has the marks at this moment.
+    pub(super) fn are_on(&self, pid: u32) -> bool {
+        read(pid).is_some_and(|process| self.matches(&process))
+    }
+}
 
 /// A process, as described in /proc.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,46 +46,51 @@ struct Process {
     inner_pid: u32,
     /// Its arguments, each with a zero byte after it.
     command_line: Vec<u8>,
+    /// Its control groups, a line for each hierarchy (cgroups(7)).
+    groups: String,
 }
 
 impl Process {
     fn has_argument(&self, argument: &str) -> bool {
         self.command_line.split(|byte| *byte == 0).any(|own| own == argument.as_bytes())
     }
+
+    fn is_in(&self, group: &str) -> bool {
+        self.groups.lines().any(|line| line.split('/').any(|name| name == group))
+    }
 }
 
-/// The IDs of the processes that have one of `marks` as an argument.
-pub(super) fn marked(marks: &[String]) -> Vec<u32> {
-    let has_mark = |pid: &u32| {
-        // `status` is much slower to read, and is only needed for the few processes that have a mark.
+/// The IDs of the processes that have these marks.
+pub(super) fn marked(marks: &Marks) -> Vec<u32> {
+    let is_candidate = |pid: &u32| {
+        // The other files are much slower to read, and are only needed for the few processes that have an argument.
         let line = fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        marks.iter().any(|mark| line.contains(mark))
+        marks.arguments.iter().any(|argument| line.contains(argument))
     };
-    let processes: Vec<_> = pids().filter(has_mark).filter_map(read).collect();
-    with_mark(&processes, marks).iter().map(|process| process.pid).collect()
+    pids().filter(is_candidate).filter(|pid| marks.are_on(*pid)).collect()
 }
 
-/// The ID of the node's init: the first process in the namespace that the process with this argument created.
-pub(super) fn init_below(mark: &str) -> Option<u32> {
+/// The ID of the node's init: the first process in the namespace that the process with these marks created.
+pub(super) fn init_below(marks: &Marks) -> Option<u32> {
     // Reading all processes takes long beside other labs, so the one that was found last is checked first.
-    static FOUND: Mutex<BTreeMap<String, u32>> = Mutex::new(BTreeMap::new());
+    static FOUND: Mutex<BTreeMap<Vec<String>, u32>> = Mutex::new(BTreeMap::new());
     let found = || FOUND.lock().unwrap_or_else(PoisonError::into_inner);
-    let last = found().get(mark).copied();
-    let still = last.and_then(read).and_then(|init| find_init(&[read(init.parent)?, init], mark));
-    let init = still.or_else(|| find_init(&all(), mark))?;
-    found().insert(mark.to_owned(), init);
+    let last = found().get(&marks.arguments).copied();
+    let still = last.and_then(read).and_then(|init| find_init(&[read(init.parent)?, init], marks));
+    let init = still.or_else(|| find_init(&all(), marks))?;
+    found().insert(marks.arguments.clone(), init);
     Some(init)
 }
 
-/// Kills all processes that have one of `marks` as an argument, like a power cut, and waits until `init` is gone, too.
-pub(super) fn end(marks: &[String], init: Option<u32>) -> Result<(), LabError> {
+/// Kills all processes that have these marks, like a power cut, and waits until `init` is gone, too.
+pub(super) fn end(marks: &Marks, init: Option<u32>) -> Result<(), LabError> {
     let deadline = Instant::now() + KILL_LIMIT;
     // During exec, a process has no arguments for a moment. So the search must find no process twice in a row.
     let mut empty_searches = 0;
     while empty_searches < 2 {
         let found = marked(marks);
         for pid in &found {
-            let _ = kill(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
+            signal::kill_if(*pid, || marks.are_on(*pid))?;
         }
         empty_searches = if found.is_empty() { empty_searches + 1 } else { 0 };
         // A search reads the command line of every process, which is too slow to repeat while these end.
@@ -84,20 +111,16 @@ fn await_end(pids: &[u32], deadline: Instant) -> Result<(), LabError> {
 }
 
 /// The command line of a dead process is empty at once. Its directory disappears a little later.
-fn is_gone(pid: u32) -> bool {
+pub(super) fn is_gone(pid: u32) -> bool {
     fs::read(format!("/proc/{pid}/cmdline")).map_or(true, |cmdline| cmdline.is_empty())
 }
 
-fn with_mark<'a>(processes: &'a [Process], marks: &[String]) -> Vec<&'a Process> {
-    processes.iter().filter(|process| marks.iter().any(|mark| process.has_argument(mark))).collect()
-}
-
-fn find_init(processes: &[Process], mark: &str) -> Option<u32> {
+fn find_init(processes: &[Process], marks: &Marks) -> Option<u32> {
     processes
         .iter()
         // Until the child executes systemd, it still has the arguments of its parent.
-        .filter(|process| process.inner_pid == 1 && !process.has_argument(mark))
-        .find(|process| processes.iter().any(|other| other.pid == process.parent && other.has_argument(mark)))
+        .filter(|process| process.inner_pid == 1 && !marks.is_in_arguments_of(process))
+        .find(|process| processes.iter().any(|other| other.pid == process.parent && marks.matches(other)))
         .map(|process| process.pid)
 }
 
@@ -118,7 +141,8 @@ fn read(pid: u32) -> Option<Process> {
         return None; // a thread of the kernel, or a zombie
     }
     let (parent, inner_pid) = parse_status(&fs::read_to_string(dir.join("status")).ok()?)?;
-    Some(Process { pid, parent, inner_pid, command_line })
+    let groups = String::from_utf8_lossy(&fs::read(dir.join("cgroup")).ok()?).into_owned();
+    Some(Process { pid, parent, inner_pid, command_line, groups })
 }
 
 /// The parent's ID and the innermost ID from /proc/PID/status (proc(5)).
@@ -132,14 +156,17 @@ fn parse_status(status: &str) -> Option<(u32, u32)> {
 #[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
-    use std::process::{Child, Command, Stdio};
-
     use super::*;
 
     fn process(pid: u32, parent: u32, inner_pid: u32, arguments: &[&str]) -> Process {
         let command_line =
             arguments.iter().flat_map(|argument| [argument.as_bytes(), b"\0"].concat()).collect();
-        Process { pid, parent, inner_pid, command_line }
+        let groups = "1:cpu:/\n0::/skep-lab-000005/launch\n".to_owned();
+        Process { pid, parent, inner_pid, command_line, groups }
+    }
+
+    fn marks(argument: &str) -> Marks {
+        Marks { group: "skep-lab-000005".to_owned(), arguments: vec![argument.to_owned()] }
     }
 
     #[test]
@@ -153,16 +180,30 @@ mod tests {
             process(21, 10, 7, &["systemd-nspawn", "--directory=/y/root"]),
             process(22, 21, 1, &["/sbin/init"]),
         ];
-        assert_eq!(find_init(&table, mark), Some(12));
-        assert_eq!(find_init(&table, "--directory=/z/root"), None);
+        assert_eq!(find_init(&table, &marks(mark)), Some(12));
+        assert_eq!(find_init(&table, &marks("--directory=/z/root")), None);
         let booting = [table[1].clone(), process(12, 11, 1, &["systemd-nspawn", mark])];
-        assert_eq!(find_init(&booting, mark), None);
+        assert_eq!(find_init(&booting, &marks(mark)), None);
     }
 
     #[test]
     fn only_a_whole_argument_is_a_mark() {
-        let table = [process(1, 0, 1, &["a", "/x/lab"]), process(2, 0, 2, &["a", "/x/lab2"])];
-        assert_eq!(with_mark(&table, &["/x/lab".to_owned()]), [&table[0]]);
+        assert!(marks("/x/lab").matches(&process(1, 0, 1, &["a", "/x/lab"])));
+        assert!(!marks("/x/lab").matches(&process(1, 0, 1, &["a", "/x/lab2"])));
+    }
+
+    #[test]
+    fn an_argument_counts_only_in_the_group_of_the_lab() {
+        for (groups, is_marked) in [
+            ("0::/skep-lab-000005/n1/supervisor\n", true),
+            ("0::/../../skep-lab-000005/launch\n", true),
+            ("0::/skep-lab-000006/launch\n", false),
+            ("0::/user.slice/skep-lab-000005.scope\n", false),
+            ("0::/\n", false),
+        ] {
+            let process = Process { groups: groups.to_owned(), ..process(1, 0, 1, &["a", "/x/lab"]) };
+            assert_eq!(marks("/x/lab").matches(&process), is_marked, "{groups}");
+        }
     }
 
     #[test]
@@ -170,38 +211,5 @@ mod tests {
         let status = "Name:\tsystemd\nPPid:\t866\nNSpid:\t868\t161\t1\n";
         assert_eq!(parse_status(status), Some((866, 1)));
         assert_eq!(parse_status("Name:\tx\n"), None);
-    }
-
-    /// A process with this argument. It waits for input that never comes, and ends with the test.
-    struct Waiting(Child);
-
-    impl Waiting {
-        fn new(argument: &str) -> Self {
-            let mut command = Command::new("sh");
-            command.args(["-c", "read line", argument]).stdin(Stdio::piped());
-            let process = Self(command.spawn().unwrap());
-            // Between fork and the end of exec a process has no arguments yet.
-            while read(process.0.id()).is_none_or(|found| !found.has_argument(argument)) {
-                thread::yield_now();
-            }
-            process
-        }
-    }
-
-    impl Drop for Waiting {
-        fn drop(&mut self) {
-            let _ = self.0.kill();
-            let _ = self.0.wait();
-        }
-    }
-
-    #[test]
-    fn a_marked_process_is_ended_and_others_are_not() {
-        let mark = format!("skep-test-mark-{}", std::process::id());
-        let (mut ours, mut other) = (Waiting::new(&mark), Waiting::new("another"));
-        assert_eq!(marked(std::slice::from_ref(&mark)), [ours.0.id()]);
-        end(&[mark], None).unwrap();
-        assert!(!ours.0.wait().unwrap().success());
-        assert!(other.0.try_wait().unwrap().is_none());
     }
 }

@@ -21,7 +21,7 @@ pub(super) fn remove(path: &Path) -> Result<(), LabError> {
     at(result, "remove", path)
 }
 
-/// Fails if something is mounted at or below this folder. A symbolic link is not a folder: its removal keeps the target.
+/// Fails if something is mounted at or below this folder. Accepts a symbolic link, whose removal keeps the target.
 pub(super) fn require_no_mounts(folder: &Path) -> Result<(), LabError> {
     if !folder.symlink_metadata().is_ok_and(|found| found.is_dir()) {
         return Ok(());
