@@ -42,6 +42,7 @@ use help::Detail;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use skep_exec::fleet::this_computer::IS_LINUX;
 use skep_view::report::Printer;
+use skep_wait::stop::{Stop, Stopped};
 
 use crate::run::commands::power;
 use crate::run::console::log;
@@ -61,10 +62,12 @@ pub fn main() -> ExitCode {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(exit::FAILED, format!("cannot start: {error}")));
     let ended = runtime.and_then(|runtime| {
-        let ended = runtime.block_on(run(arguments));
+        let ended = runtime.block_on(Stop::default().scope(run(arguments)));
         // Tasks that wait for a prompt or a dead host must not keep the process running.
         runtime.shutdown_background();
-        ended
+        ended.unwrap_or_else(|Stopped| {
+            Err(Failure::failed("stopped").help("run the command again to continue"))
+        })
     });
     ExitCode::from(
         ended.inspect_err(|failure| failure.print(&printer)).unwrap_or_else(|failure| failure.code),

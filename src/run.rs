@@ -38,7 +38,7 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use skep_agent::wire::LockOwner;
 use skep_event::{Command, Event, Sink};
-use skep_exec::apply::{Journal, LOG, Sessions, Stop, state_dir};
+use skep_exec::apply::{Journal, LOG, Sessions, state_dir};
 use skep_exec::download::Downloads;
 use skep_exec::fleet::{HostSession, Missed, Options, this_computer};
 use skep_inventory::Surroundings;
@@ -50,6 +50,7 @@ use skep_stack::plan::StackPlan;
 use skep_stack::sync::Bind;
 use skep_view::report::{self, Cue};
 use skep_wait::progress::Listener;
+use skep_wait::stop::Stop;
 use tokio::task::JoinSet;
 
 pub(crate) use nodes::fleet::{Fleet, Unobserved};
@@ -207,8 +208,8 @@ impl<'a> Run<'a> {
             }
             shown.event(event);
         });
-        let stop = Stop::default();
-        stop.on_signals(Arc::clone(&sink), i32::from(exit::INTERRUPTED));
+        let stop = Stop::current();
+        console::signals::listen(stop.clone(), Arc::clone(&sink));
         Ok(Self {
             common,
             inventory,

@@ -30,7 +30,7 @@ use crate::backup::Installed;
 use crate::backup::peers::Holding;
 use crate::host::Host;
 use crate::host::failing::Failing;
-use crate::resource::tree;
+use crate::resource::{resize, tree};
 
 pub use clock::Clock;
 pub use engine::{Engine, SwarmFiles, SwarmNode, SwarmState, SwarmView};
@@ -66,6 +66,9 @@ pub struct Facts {
     /// The file systems that skep and dpkg write to.
     #[serde(default)]
     pub storage: Vec<Storage>,
+    /// What is left of the resize of an Armbian image's root file system.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resize: Option<resize::Pending>,
     /// What the engine's files say about its membership in a swarm.
     #[serde(default)]
     pub swarm_files: SwarmFiles,
@@ -145,6 +148,7 @@ impl Facts {
                 kernel,
                 network,
                 storage,
+                resize: resize::Pending::read(host),
                 surroundings: Surroundings { holding: Holding::read(host), projects, ..surroundings },
                 inspection: None,
                 usage: None,

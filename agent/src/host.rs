@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use sha2::{Digest, Sha256};
+pub(crate) mod accounts;
 pub(crate) mod cgroups;
 mod command;
 pub(crate) mod consoles;
@@ -24,6 +25,7 @@ pub mod mounts;
 pub(crate) mod platform;
 pub(crate) mod processes;
 mod read_once;
+pub mod root_disk;
 pub(crate) mod space;
 pub(crate) mod stanza;
 mod support;

@@ -7,6 +7,7 @@
 pub mod backup;
 pub mod devices;
 pub mod facts;
+pub mod first_login;
 pub mod host;
 pub mod marks;
 pub mod mask;

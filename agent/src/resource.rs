@@ -37,6 +37,7 @@ pub mod own_unit;
 pub mod packages;
 pub mod reboot;
 pub mod repository;
+pub mod resize;
 mod rest;
 pub mod sshd;
 pub mod swarm_addresses;
@@ -328,6 +329,8 @@ kinds! {
     Sshd = sshd,
     /// The setup steps of Armbian's first-login wizard.
     Wizard = wizard,
+    /// The size of the root file system of an Armbian image.
+    Resize = resize,
     /// What systemd-networkd does with the interfaces of containers.
     Networkd = networkd,
     /// Files and folders from the user's computer.

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
 use crate::facts::inspection::{Wanted, nfs};
+use crate::first_login::{Awaited, passwords};
 use crate::host::{Detour, Fault};
 use crate::resource::{Change, Key, Observed, Progress, Receipt};
 
@@ -110,6 +111,10 @@ pub enum Body {
     Heard,
     /// Test a mounted share by using it.
     Exercise(exercise::Exercise),
+    /// Take Armbian's first boot as far as it can go now. It is a part of a first login, and needs no run lock.
+    AdvanceFirstBoot,
+    /// Replace known passwords, in a first login.
+    ReplacePasswords(Box<passwords::Replacement>),
 }
 
 impl Body {
@@ -126,6 +131,8 @@ impl Body {
             Self::Probe(_) => "probe",
             Self::Heard => "heard",
             Self::Exercise(_) => "use a share",
+            Self::AdvanceFirstBoot => "advance the first boot",
+            Self::ReplacePasswords(_) => "replace passwords",
         }
     }
 
@@ -255,7 +262,7 @@ pub enum Answer {
     Applied(Receipt),
     /// To any request: the agent could not do it.
     Fault(Fault),
-    /// To [`Body::Apply`]: the step's progress. The only answer that is not final.
+    /// To [`Body::Apply`] and [`Body::AdvanceFirstBoot`]: their progress. The only answer that is not final.
     Progress(Progress),
     /// To [`Body::Unlock`], also if the lock was not held.
     Unlocked,
@@ -267,6 +274,10 @@ pub enum Answer {
     Heard(reach::Heard),
     /// To [`Body::Exercise`]: one result per user, in the order of the request.
     Exercised(Vec<exercise::Exercised>),
+    /// To [`Body::AdvanceFirstBoot`]. None if the first boot is over.
+    FirstBoot(Option<Awaited>),
+    /// To [`Body::ReplacePasswords`].
+    Passwords(passwords::Outcome),
 }
 
 impl Answer {

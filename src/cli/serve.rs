@@ -130,6 +130,8 @@ pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
         (None, None) => {
             let help = "add `serve:` to the inventory, and `skep up` starts it on a manager";
             super::require_linux("the daemon of `skep serve`", help)?;
+            // The daemon ends in its own way.
+            let _daemon = skep_wait::stop::must_finish();
             return daemon::run().await;
         }
         (Some(ServeCommand::Look(scope)), _) => return reconcile::run(common, scope).await,

@@ -8,5 +8,6 @@ pub(super) mod hidden_input;
 pub(crate) mod log;
 pub(super) mod own_texts;
 pub(crate) mod shared_reporter;
+pub(super) mod signals;
 pub(crate) mod ssh_key;
 pub(crate) mod terminal;

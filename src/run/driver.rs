@@ -156,7 +156,8 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Optio
         let outcome = if is_called_off && !needs.is_empty() {
             Outcome::Halted(Halt::Declined)
         } else {
-            stage.apply(flow, agenda).await
+            let stop = flow.run.stop.clone();
+            stop.scope(stage.apply(flow, agenda)).await.unwrap_or(Outcome::Halted(Halt::Declined))
         };
         // A plan that is not executed halts only its own stage.
         agenda.outcomes.add(*stage, outcome.unless(flow.halt.take()));

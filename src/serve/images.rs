@@ -10,7 +10,6 @@ use skep_base::fetch::FetchError;
 use skep_base::words::{list, shortened};
 use skep_docker::{Member, Service, Spec, SwarmSnapshot, UpdateState};
 use skep_event::Sink;
-use skep_exec::apply::Stop;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_exec::apply::stack::{self, Waiting};
 use skep_exec::download::{limited, versions};
@@ -27,6 +26,7 @@ use skep_stack::placement::eligible;
 use skep_stack::plan::Resolved;
 use skep_stack::{replaced_images, stopped_update};
 use skep_view::report;
+use skep_wait::stop::Stop;
 
 use self::tags::Followed;
 use super::lease;

@@ -11,8 +11,8 @@ use skep::apply::stack::{
 };
 use skep::apply::{
     ARCHIVE as _, Account as _, Accounts as _, Ending as _, ExecuteOptions as _, FindRunError as _,
-    Journal as _, JournalError as _, LOG as _, NODE_KEY as _, Record as _, Sessions as _, Stop as _,
-    add as _, any_failed as _, ask_engine as _, execute as _, fetch_state as _, find as _, former_names as _,
+    Journal as _, JournalError as _, LOG as _, NODE_KEY as _, Record as _, Sessions as _, add as _,
+    any_failed as _, ask_engine as _, execute as _, fetch_state as _, find as _, former_names as _,
     label_swarm as _, list as _, past_members as _, remove_state_copies as _, state_dir as _,
 };
 use skep::audit::kernel::{ConfigError as _, judge_file as _, options as _};
@@ -80,7 +80,7 @@ use skep::facts::engine::{
     SwarmNode as _, SwarmState as _, SwarmView as _, Trust as _, docker_data_path_port as _,
 };
 use skep::facts::inspection::access::{Access as _, Account as _, Connection as _, Sshd as _};
-use skep::facts::inspection::boot::{Boot as _, FIRST_RUN as _, Names as _, REBOOT as _, RESIZE as _};
+use skep::facts::inspection::boot::{Boot as _, FIRST_RUN as _, Names as _, REBOOT as _};
 use skep::facts::inspection::engine::{DataDirectory as _, Engine as _, Line as _, Pem as _, is_remote as _};
 use skep::facts::inspection::kernel::{BootFile as _, Kernel as _};
 use skep::facts::inspection::network::{

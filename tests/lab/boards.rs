@@ -2,6 +2,7 @@
 
 mod boot;
 mod clones;
+mod first_boot;
 pub(crate) mod first_hour;
 mod first_login;
 mod scan;
@@ -9,5 +10,13 @@ mod scan;
 use crate::support::Test;
 
 pub(crate) fn trials() -> Vec<Test> {
-    [first_hour::trials(), first_login::trials(), boot::trials(), clones::trials(), scan::trials()].concat()
+    [
+        first_hour::trials(),
+        first_boot::trials(),
+        first_login::trials(),
+        boot::trials(),
+        clones::trials(),
+        scan::trials(),
+    ]
+    .concat()
 }

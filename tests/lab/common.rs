@@ -3,6 +3,7 @@
 pub(crate) mod advice;
 pub(crate) mod checker;
 pub(crate) mod failing;
+pub(crate) mod image;
 pub(crate) mod laptop;
 pub(crate) mod phone;
 pub(crate) mod processes;

@@ -56,7 +56,7 @@ fn shutdown() {
     bench.on("n2", "rmdir /srv/web");
     skep(bench, "start").exits(1).says("web: 1/2 running");
     bench.on("n2", "(sleep 25; mkdir /srv/web) >/dev/null 2>&1 &");
-    skep(bench, "start").exits(0).says("waiting for web");
+    skep(bench, "start").exits(0).says(" s for web");
     assert_eq!(bench.on("n1", REPLICAS), "2/2\n");
 }
 

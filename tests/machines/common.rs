@@ -1,5 +1,7 @@
 //! What the tests on machines share with those on lab nodes.
 
+#[path = "../lab/common/image.rs"]
+pub(crate) mod image;
 #[path = "../lab/common/laptop.rs"]
 pub(crate) mod laptop;
 #[path = "../lab/common/phone.rs"]

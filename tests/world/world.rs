@@ -342,6 +342,7 @@ fn node(name: &str, role: Role, place: usize) -> Node {
 
 fn facts(name: &str, ip: IpAddr) -> Facts {
     Facts {
+        resize: None,
         system: System {
             hostname: name.to_owned(),
             machine_id: String::new(),

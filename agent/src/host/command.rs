@@ -1,6 +1,6 @@
 //! Runs programs of the host, each with a time limit.
 
-use std::io::Read;
+use std::io::{Read, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus, Stdio};
@@ -81,13 +81,23 @@ pub struct Command<'h> {
     limit: Duration,
     keep: usize,
     folder: Option<PathBuf>,
+    input: Option<Vec<u8>>,
     is_hopeless: Option<fn(&str) -> bool>,
 }
 
 impl<'h> Command<'h> {
     pub(crate) fn new(host: &'h Host, program: &str) -> Self {
         let words = vec![program.to_owned()];
-        Self { host, words, env: Vec::new(), limit: LIMIT, keep: usize::MAX, folder: None, is_hopeless: None }
+        Self {
+            host,
+            words,
+            env: Vec::new(),
+            limit: LIMIT,
+            keep: usize::MAX,
+            folder: None,
+            input: None,
+            is_hopeless: None,
+        }
     }
 
     /// Adds arguments. Never secrets: every user of a host can read them.
@@ -115,6 +125,13 @@ impl<'h> Command<'h> {
     #[must_use]
     pub fn folder(mut self, folder: &Path) -> Self {
         self.folder = Some(self.host.path(folder));
+        self
+    }
+
+    /// Sets its standard input, which may have secrets. By default, the input is empty.
+    #[must_use]
+    pub(crate) fn input(mut self, bytes: impl Into<Vec<u8>>) -> Self {
+        self.input = Some(bytes.into());
         self
     }
 
@@ -147,6 +164,10 @@ impl<'h> Command<'h> {
     pub fn run_streaming(self, on_line: &mut dyn FnMut(&str)) -> Result<CommandOutput, Fault> {
         let mut child = self.spawn()?;
         let group = Pid::from_raw(i32::try_from(child.id()).expect("process ids fit pid_t, which is an i32"));
+        if let Some((mut pipe, bytes)) = child.stdin.take().zip(self.input.clone()) {
+            // How the program ends says more than a broken pipe.
+            thread::spawn(move || pipe.write_all(&bytes));
+        }
         let (sender, receiver) = mpsc::channel();
         pump(child.stdout.take(), Stream::Out, sender.clone());
         pump(child.stderr.take(), Stream::Err, sender);
@@ -204,7 +225,7 @@ impl<'h> Command<'h> {
             .env("LC_ALL", "C")
             .env_remove("LANGUAGE")
             .envs(self.env.iter().map(|(name, value)| (name, value)))
-            .stdin(Stdio::null())
+            .stdin(if self.input.is_some() { Stdio::piped() } else { Stdio::null() })
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .process_group(0)

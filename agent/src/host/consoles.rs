@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::host::processes::{children, search, started_at};
-use crate::host::{Host, text};
+use crate::host::{Fault, Host, text};
 
 /// An automatic login has started its shell this soon after the console, in milliseconds, even on a slow card.
 const AT_ONCE: i64 = 60_000;
@@ -17,13 +17,12 @@ pub(crate) fn open(host: &Host) -> Vec<String> {
     let console = |login: u32| {
         // The login program itself may have closed the console. Its child, the shell, has it.
         let shell = children(host, login).next();
-        let is_root = |shell| file(shell, "status").contains("\nUid:\t0\t");
         let has_waited = |shell| {
             started_at(host, shell)
                 .zip(started_at(host, login))
                 .is_some_and(|(shell, login)| shell - login > AT_ONCE)
         };
-        let is_open = shell.is_some_and(|shell| is_root(shell) && !has_waited(shell))
+        let is_open = shell.is_some_and(|shell| is_root(host, shell) && !has_waited(shell))
             || file(login, "cmdline").split('\0').any(|word| word == "-f");
         let console = shell.and_then(|pid| fs::read_link(host.path(format!("/proc/{pid}/fd/0"))).ok());
         is_open.then(|| console.map_or_else(|| "a console".to_owned(), |path| path.display().to_string()))
@@ -31,6 +30,23 @@ pub(crate) fn open(host: &Host) -> Vec<String> {
     let mut found: Vec<String> = search(host, "login").into_iter().filter_map(console).collect();
     found.sort();
     found
+}
+
+/// Whether root is logged in on a console, with or without a password.
+pub(crate) fn has_root(host: &Host) -> bool {
+    search(host, "login")
+        .into_iter()
+        .flat_map(|login| children(host, login))
+        .any(|shell| is_root(host, shell))
+}
+
+fn is_root(host: &Host, pid: u32) -> bool {
+    text(host, &format!("/proc/{pid}/status")).contains("\nUid:\t0\t")
+}
+
+/// Hangs up all consoles. This ends their logins, and what runs in them.
+pub(crate) fn restart(host: &Host) -> Result<(), Fault> {
+    host.run("systemctl", &["try-restart", "*getty@*.service", "kmsconvt@*.service"]).map(drop)
 }
 
 #[cfg(test)]

@@ -77,8 +77,19 @@ pub(crate) fn runs(host: &Host, name: &str) -> bool {
     !search(host, name).is_empty()
 }
 
+/// The IDs of all processes.
+pub(crate) fn all(host: &Host) -> impl Iterator<Item = u32> + use<> {
+    pids(&host.path("/proc"))
+}
+
+/// False also for a process that has ended, and whose parent has yet to notice that.
+pub(crate) fn is_alive(host: &Host, pid: u32) -> bool {
+    let stat = text(host, &format!("/proc/{pid}/stat"));
+    stat.rsplit_once(") ").is_some_and(|(_, fields)| !fields.starts_with('Z'))
+}
+
 /// The processes that a process has started.
-pub(super) fn children(host: &Host, of: u32) -> impl Iterator<Item = u32> {
+pub(crate) fn children(host: &Host, of: u32) -> impl Iterator<Item = u32> {
     pids(&host.path("/proc")).filter(move |pid| parent(&text(host, &format!("/proc/{pid}/stat"))) == Some(of))
 }
 

@@ -14,16 +14,15 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChang
 
 /// If this file exists, Armbian starts its wizard at the next login. The file may have the answers for the wizard.
 pub const MARKER: &str = "/root/.not_logged_in_yet";
-// The answers may include passwords, so the agent never reads the text.
 
 /// A first login leaves this empty file if it has removed [`MARKER`] before the wizard's end.
-const SKIPPED: &str = "/var/lib/skep/wizard-skipped";
+pub(crate) const SKIPPED: &str = "/var/lib/skep/wizard-skipped";
 
 /// A first login lists here the passwords that it could not check or replace, as their lines begin in /etc/shadow.
-const PRESET_USERS: &str = "/var/lib/skep/preset-users";
+pub(crate) const PRESET_USERS: &str = "/var/lib/skep/preset-users";
 
 /// With a user's name after it: the input of `chpasswd -e` that a first login has prepared for one of these users.
-const REPLACEMENT: &str = "/var/lib/skep/replacement-";
+pub(crate) const REPLACEMENT: &str = "/var/lib/skep/replacement-";
 
 /// What the wizard would have done for the system: consoles no longer log anybody in without a password, the network is
 /// waited for at boot, the greeting is shown, the SSH server accepts the language of its clients, and the wizard never
@@ -134,8 +133,7 @@ impl Kind for Wizard {
         }
         if !change.autologin.is_empty() || !change.open.is_empty() {
             systemd::daemon_reload(host)?;
-            // A restart hangs up the console. This ends the login and the wizard that runs in it.
-            host.run("systemctl", &["try-restart", "*getty@*.service", "kmsconvt@*.service"])?;
+            consoles::restart(host)?;
         }
         if let Some(unit) = &change.wait {
             systemd::set_enabled(host, unit, true)?;
@@ -256,12 +254,12 @@ pub(super) fn is_preset_user(name: &str, host: &Host) -> bool {
 fn replace_password(user: &str, host: &Host) -> Result<(), Fault> {
     let input = PathBuf::from(format!("{REPLACEMENT}{user}"));
     if preset_users(host).iter().any(|noted| noted == user) {
-        if host.metadata(&input)?.is_none() {
-            // No password matches `*`. A lock would also refuse keys on SSH servers without PAM.
-            host.write_private(&input, format!("{user}:*\n").as_bytes())?;
-        }
-        // The hash must not be an argument.
-        host.run("sh", &["-c", "chpasswd -e <\"$1\"", "sh", &input.to_string_lossy()])?
+        // No password matches `*`. A lock would also refuse keys on SSH servers without PAM.
+        let line = host.read(&input)?.unwrap_or_else(|| format!("{user}:*\n").into_bytes());
+        host.command("chpasswd")
+            .args(["-e"])
+            .input(line)
+            .run()?
             .expect_success(format!("password of {user}"))
             .map_err(|fault| fault.help(preset_password(user).help))?;
         write_out(host);
@@ -311,7 +309,7 @@ fn replace_host_keys(empty: &[PathBuf], host: &Host) -> Result<(), Fault> {
 
 /// Writes everything to the card at once. Armbian writes it every ten minutes only, and a power cut in between would
 /// leave the first boot half done.
-fn write_out(host: &Host) {
+pub(crate) fn write_out(host: &Host) {
     if let Ok(root) = File::open(host.path("/")) {
         // Only makes a power cut harmless, so an error does not matter.
         let _ = crate::host::platform::sync_file_system(root);

@@ -20,6 +20,7 @@ use super::reach::probe;
 use super::{Streams, outcome};
 use crate::facts::inspection::{Nfs, Wanted, nfs};
 use crate::facts::{Facts, Inspection, port_holders};
+use crate::first_login::{self, passwords};
 use crate::host::{self, Fault, Host};
 use crate::resource::{self, Change, Key};
 use crate::wire::reach::Heard;
@@ -174,6 +175,14 @@ impl Worker<'_> {
                 Answer::Heard(Heard { holders: port_holders::read(self.host, &self.whose), ..heard })
             }
             Body::Exercise(wanted) => Answer::Exercised(exercise(self.host, &wanted)?),
+            Body::AdvanceFirstBoot => {
+                let host = self.host;
+                let report = &mut |progress| self.send(id, Answer::Progress(progress));
+                Answer::FirstBoot(first_login::advance(host, report)?)
+            }
+            Body::ReplacePasswords(replacement) => {
+                Answer::Passwords(passwords::replace(self.host, &replacement)?)
+            }
         })
     }
 

@@ -60,6 +60,8 @@ fn name_of_body(body: &Body) -> &'static str {
         Body::Probe(_) => "probe",
         Body::Heard => "heard",
         Body::Exercise(_) => "exercise",
+        Body::AdvanceFirstBoot => "advance_first_boot",
+        Body::ReplacePasswords(_) => "replace_passwords",
     }
 }
 
@@ -81,13 +83,15 @@ fn name_of_answer(answer: &Answer) -> &'static str {
         Answer::Probed(_) => "probed",
         Answer::Heard(_) => "heard",
         Answer::Exercised(_) => "exercised",
+        Answer::FirstBoot(_) => "first_boot",
+        Answer::Passwords(_) => "passwords",
     }
 }
 
 #[test]
 fn requests() {
     let samples = samples("requests");
-    assert_eq!(samples.len(), 5 + 3 + 4 + 3);
+    assert_eq!(samples.len(), 5 + 3 + 4 + 5);
     for (name, sample) in samples {
         let request: Request = read(&name, &sample);
         assert_eq!(name_of_body(&request.body), name);
@@ -106,7 +110,7 @@ fn a_step_with_a_detour() {
 #[test]
 fn replies() {
     let samples = samples("replies");
-    assert_eq!(samples.len(), 8 + 5 + 4 + 2);
+    assert_eq!(samples.len(), 8 + 5 + 4 + 4);
     for (name, sample) in samples {
         let reply: Reply = read(&name, &sample);
         assert_eq!(name_of_answer(&reply.body), name);

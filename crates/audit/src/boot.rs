@@ -1,7 +1,10 @@
 //! Checks of pending reboots, of the first start, and of what happens at each start.
 
-use skep_agent::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT, RESIZE};
+use skep_agent::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT};
+use skep_agent::host::root_disk::SmallRoot;
+use skep_agent::resource::resize::{self, Pending};
 use skep_agent::resource::wizard::{MARKER, preset_password};
+use skep_base::words;
 use skep_plan::cluster::{ClusterView, open_hosts};
 use skep_plan::rules::{joined_or, on_host, or_ok};
 
@@ -36,7 +39,8 @@ pub(super) const FIRST_BOOT: Check = Check {
         /root/.not_logged_in_yet exists, the next login shell starts a dialogue, root has the password that \
         all images have, and consoles log root in without a password. While armbian-firstrun is enabled, the \
         SSH host keys and the hardware addresses may still change, and with them the IP address of the \
-        board. If /run/resize2fs-reboot exists, the file system grows only after another reboot. Each of \
+        board. On any system, the root file system may still have the size of its image: less than 16 GiB, and \
+        less than three quarters of its room on the disk. Each of \
         these is a warning, and so is a user with sudo who may have the password of a preset, and a \
         login of skep with the published password of an image. With `first_login` in the inventory, `skep up` \
         finishes the setup. The other suggested commands answer the dialogue or skip it.",
@@ -121,15 +125,45 @@ fn first_boot(view: &ClusterView<'_>, subject: &InspectedHost<'_>) -> Vec<Findin
             .remedy(format!(
                 "wait until it is finished: `systemctl status {FIRST_RUN}` on the host shows its progress"
             ));
-    let small = Finding::warning("the file system grows to the whole SD card only after another reboot")
-        .seen(RESIZE, "is there")
-        .remedy(on_host("systemctl reboot"));
     let found = boot.first_login.then_some(questions).into_iter().chain(password).chain(presets);
-    let found = found.chain(boot.first_run.then_some(running)).chain(boot.resize.then_some(small));
+    let found = found.chain(boot.first_run.then_some(running)).chain(small_root(subject));
     match subject.facts().system.armbian_board {
         Some(_) => or_ok(found, || Finding::ok("the first start is finished").seen(MARKER, "is not there")),
         None => found.collect(),
     }
+}
+
+fn small_root(subject: &InspectedHost<'_>) -> Option<Finding> {
+    let Some(pending) = subject.facts().resize else {
+        return subject.inspection.boot.small_root.as_ref().map(left_small);
+    };
+    let finding = match pending {
+        Pending::Reboot => {
+            Finding::warning("the file system grows to the whole SD card only after another reboot")
+                .seen(resize::NEEDS_REBOOT, "is there")
+                .remedy("run `skep up --reboot`")
+        }
+        Pending::Start | Pending::End => {
+            Finding::warning("the file system has yet to grow to the whole SD card")
+                .seen(resize::UNIT, "has not finished")
+                .remedy("run `skep up`")
+        }
+    };
+    Some(finding)
+}
+
+/// No service of the image is going to enlarge this file system.
+fn left_small(SmallRoot { device, partition, size, room }: &SmallRoot) -> Finding {
+    let (size, room) = (words::size(*size), words::size(*room));
+    let grow = partition
+        .as_ref()
+        .map(|(disk, number)| format!("`growpart /dev/{disk} {number}` (from cloud-guest-utils), then "));
+    Finding::warning(format!("the root file system has only {size} of the {room} that its disk has for it"))
+        .seen(format!("/sys/class/block/{device}"), format!("has room for {room}"))
+        .remedy(format!(
+            "on the host, run {}`resize2fs /dev/{device}`, or the same command of another file system than ext4",
+            grow.unwrap_or_default()
+        ))
 }
 
 fn autologin(subject: &InspectedHost<'_>) -> Finding {
@@ -221,9 +255,11 @@ mod tests {
         let board =
             || single().facts("n1", |facts| facts.system.armbian_board = Some("Orange Pi 5".to_owned()));
         assert_eq!(board().all(&FIRST_BOOT), ["ok n1: the first start is finished"]);
-        let fresh = board().inspection("n1", |seen| {
-            (seen.boot.first_login, seen.boot.first_run, seen.boot.resize) = (true, true, true);
-        });
+        let fresh =
+            board().facts("n1", |facts| facts.resize = Some(Pending::Reboot)).inspection("n1", |seen| {
+                seen.boot.first_login = true;
+                seen.boot.first_run = true;
+            });
         let verdicts = fresh.verdicts(&FIRST_BOOT);
         assert_eq!(
             fresh.all(&FIRST_BOOT),
@@ -234,6 +270,17 @@ mod tests {
             ]
         );
         assert_eq!(verdicts[0].remedy[0], "answer them: `ssh -t root@192.168.2.1`");
+    }
+
+    #[test]
+    fn a_root_file_system_with_the_size_of_its_image() {
+        let partition = Some(("sda".to_owned(), 2));
+        let small = SmallRoot { device: "sda2".to_owned(), partition, size: 2 << 30, room: 32 << 30 };
+        let any_system = || with(|boot| boot.small_root = Some(small.clone()));
+        let [finding] = &any_system().verdicts(&FIRST_BOOT)[..] else { panic!("one finding") };
+        assert!(finding.remedy[0].contains("`growpart /dev/sda 2`"), "{finding:?}");
+        let armbian = any_system().facts("n1", |facts| facts.resize = Some(Pending::Start));
+        assert_eq!(armbian.verdicts(&FIRST_BOOT)[0].remedy, ["run `skep up`"]);
     }
 
     #[test]

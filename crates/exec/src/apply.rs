@@ -37,7 +37,6 @@ pub mod serve;
 mod sightings;
 pub mod stack;
 mod state_files;
-mod stop;
 mod swarm;
 #[cfg(test)]
 mod tests;
@@ -59,6 +58,7 @@ use skep_inventory::model::{Inventory, NodeName, When};
 use skep_plan::plan::swarm::SwarmReceipt;
 use skep_plan::plan::{Action, Exclusion, Phase, PhaseName, Plan, Step, Turn};
 use skep_wait::progress;
+use skep_wait::stop::{self, Stop};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tracing::Instrument;
 
@@ -69,7 +69,6 @@ pub use journal::{Journal, JournalError, LOG, state_dir};
 pub use past_members::{former_names, past_members};
 pub use readings::Readings;
 pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
-pub use stop::Stop;
 
 use crate::download::Downloads;
 use crate::fleet::HostSession;
@@ -170,6 +169,7 @@ async fn execute_steps(
     means: ExecuteOptions<'_>,
     restarted: Option<mpsc::UnboundedSender<Restarted>>,
 ) -> Executed {
+    let _change = stop::must_finish();
     let ExecuteOptions { sessions, swarm, managers, inventory, run, forks, sink, stop, downloads } = means;
     let executor = Executor {
         plan,

@@ -1,5 +1,6 @@
 //! The repositories of registries.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -53,8 +54,13 @@ impl Repository {
     pub async fn tags(&self) -> Result<Vec<String>, FetchError> {
         let unknown = |what: &str| Cause::Unknown.because(format!("{} {what}", self.registry));
         let mut url = format!("{}/v2/{}/tags/list?n={PAGE}", self.registry, self.path);
+        let _waiting = skep_wait::stop::waiting();
         let mut all = Vec::new();
+        let mut asked = BTreeSet::new();
         for _ in 0..MOST_PAGES {
+            if !asked.insert(url.clone()) {
+                return Err(unknown("repeats a page of tags"));
+            }
             let answer = self.ask(Method::GET, &url, LISTING).await?;
             let next = next_page(header(&answer, "link")).map(str::to_owned);
             let body = tokio::time::timeout(LISTING, request::whole(answer)).await.ok().and_then(Result::ok);
@@ -237,5 +243,7 @@ mod tests {
         assert_eq!(asked, ["/v2/x/tags/list?n=1000", "/v2/x/tags/list?last=1", "/v2/x/tags/list?last=2"]);
         assert!(tags_from(&["Link: <URL.invalid/more>; rel=next\r\n\r\n{\"tags\": []}"]).await.0.is_err());
         assert!(tags_from(&["\r\n<html>"]).await.0.is_err());
+        let again = tags_from(&["Link: </v2/x/tags/list?n=1000>; rel=next\r\n\r\n{\"tags\": []}"]).await.0;
+        assert!(again.unwrap_err().to_string().contains("repeats a page"));
     }
 }

@@ -29,6 +29,7 @@ pub(super) async fn send(
     request: impl Fn() -> Builder,
     body: &str,
 ) -> Result<Response<Body>, FetchError> {
+    let _waiting = skep_wait::stop::waiting();
     let (server, mut patience) = (origin(url), PATIENCE);
     locked(&SILENT).retain(|(_, when)| when.elapsed() < PAUSE);
     if locked(&SILENT).iter().any(|(silent, _)| *silent == server) {

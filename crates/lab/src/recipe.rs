@@ -22,7 +22,7 @@ const BUILD_LIMIT: Duration = Duration::from_mins(20);
 const EMULATED_BUILD_LIMIT: Duration = Duration::from_hours(1);
 
 /// Packages that a freshly flashed board has, and that skep needs.
-const BARE: [&str; 11] = [
+const BARE: [&str; 12] = [
     "systemd-sysv",
     "openssh-server",
     "iproute2",
@@ -31,6 +31,7 @@ const BARE: [&str; 11] = [
     "dbus",
     "ifupdown",
     "kmod",
+    "login",
     "procps",
     "netbase",
     "sudo",

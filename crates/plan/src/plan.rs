@@ -33,6 +33,7 @@ pub(crate) mod placed_contents;
 pub mod projects;
 pub mod purge;
 mod reboot;
+mod resize;
 pub mod serve;
 pub mod shares;
 pub mod shutdown;

@@ -33,6 +33,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// # Errors
 /// See [`ConnectFailure`]. No connection stays open.
 pub async fn connect(target: &Target, options: &Options) -> Result<Session, ConnectError> {
+    let _waiting = skep_wait::stop::waiting();
     let deadline = Instant::now() + options.retry_for;
     let mut pause = FIRST_PAUSE;
     loop {

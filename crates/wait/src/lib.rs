@@ -1,4 +1,5 @@
-//! The one way in which skep waits: for a named condition, with a limit and a line of progress.
+//! The one way in which skep waits: for a named condition, with a limit and a line of progress. The user can
+//! [stop] each wait.
 //!
 //! ```text
 //! let mut wait = Wait::new(format!("{node} to vote"), LIMIT);
@@ -11,6 +12,8 @@
 
 #[cfg(feature = "controller")]
 pub mod progress;
+#[cfg(feature = "controller")]
+pub mod stop;
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -54,10 +57,15 @@ impl Wait {
         self.pausing(pause, pause)
     }
 
-    /// Leaves the line of progress to the caller, which knows more.
+    /// Leaves the line of progress to the caller, which knows more. That line names the limit too, if there is a fixed one.
     #[must_use]
     pub fn shown_by_caller(self) -> Self {
         Self { is_shown: true, ..self }
+    }
+
+    /// Changes what is waited for. The limit stays.
+    pub fn set_condition(&mut self, condition: impl Into<String>) {
+        self.condition = condition.into();
     }
 
     /// Changes the limit. It still counts from the beginning.
@@ -88,7 +96,7 @@ impl Wait {
         if let Some(line) = self.line() {
             progress::show(line);
         }
-        tokio::time::sleep(pause).await;
+        stop::pause(pause).await;
         true
     }
 

@@ -87,7 +87,8 @@ async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
         }
         let names = Vec::from_iter(missing.into_iter().map(|one| one.health.service));
         if names != named {
-            connections.run.note(&format!("waiting for {}", list(&names)));
+            wait.set_condition(list(&names));
+            connections.run.note(&wait.to_string());
             named = names;
         }
     }

@@ -6,10 +6,13 @@
 use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
 
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::signal::{Signal, raise};
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 use nix::unistd::read;
 use secrecy::{SecretSlice, SecretString};
+use skep_wait::stop::Stop;
 
 const CTRL_C: u8 = 0x03;
 const CTRL_D: u8 = 0x04;
@@ -94,11 +97,21 @@ fn text(bytes: Vec<u8>) -> Option<SecretString> {
     std::str::from_utf8(bytes).ok().map(SecretString::from)
 }
 
+/// How often a question checks whether SIGTERM has stopped the run.
+const STOP_CHECK_MS: u8 = 200;
+
 struct Keys<'a, T>(&'a T);
 
 impl<T: AsFd> Read for Keys<'_, T> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        Ok(read(self.0, buffer)?)
+        let stop = Stop::current();
+        while !stop.is_asked() {
+            match poll(&mut [PollFd::new(self.0.as_fd(), PollFlags::POLLIN)], STOP_CHECK_MS) {
+                Ok(0) | Err(Errno::EINTR) => {}
+                _ => return Ok(read(self.0, buffer)?),
+            }
+        }
+        Err(io::Error::other("stopped"))
     }
 }
 

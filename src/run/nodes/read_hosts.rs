@@ -68,9 +68,8 @@ impl<'a> Run<'a> {
         let options = self.fleet_options();
         let mut nodes = self.nodes(|name| !self.reading.left_out.contains(name));
         let all = nodes.len();
-        let mut wait = Wait::new("another run to stop", concurrent_runs::GIVING_WAY)
-            .every(Duration::from_millis(500))
-            .shown_by_caller();
+        let mut wait =
+            Wait::new("another run to stop", concurrent_runs::GIVING_WAY).every(Duration::from_millis(500));
         loop {
             let busy = self.look_at(&nodes, &options, lock, look).await?;
             let sessions = look.fleet.sessions.keys();

@@ -16,6 +16,7 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_stack::convert::Stack;
 use skep_stack::plan::{StackPlan, advice, of_stack};
 use skep_stack::replaces;
+use skep_wait::stop::must_finish;
 
 use super::containers::Changes;
 use super::options::Sources;
@@ -95,6 +96,7 @@ pub(super) async fn around(
     if connections.run.stop.is_asked() {
         return Ok(false);
     }
+    let _change = must_finish();
     let both = async {
         Box::pin(stop(connections, containers)).await?;
         Ok::<_, Failure>(Box::pin(while_stopped(connections, containers, deploy)).await??)

@@ -33,7 +33,13 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     if !absences::write_edit(flow, agenda).await {
         return Outcome::FAILED;
     }
-    match carry_out(&flow.run, &plan, &mut flow.fleet).await {
+    let Ok(result) = flow.run.stop.scope(carry_out(&flow.run, &plan, &mut flow.fleet)).await else {
+        let stopped =
+            |(_, step): (_, &Step)| (step.node.clone(), Account { stopped: true, ..Account::default() });
+        flow.accounts = plan.steps().map(stopped).collect();
+        return Outcome::Halted(Halt::Declined);
+    };
+    match result {
         Ok(accounts) if accounts.is_empty() => {}
         Ok(accounts) => {
             flow.accounts = accounts;

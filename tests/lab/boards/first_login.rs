@@ -92,9 +92,9 @@ fn killed_between_the_passwords(bench: &Bench) {
     killed_at(bench, "n1", "the keys could not be installed");
     assert_ne!(shadow(bench, "n1", "root"), before);
     bench.on("n1", "rm /root/.ssh");
-    killed_at(bench, "n1", "waiting for armbian-firstrun");
+    killed_at(bench, "n1", "waiting up to 300 s for armbian-firstrun");
     bench.on("n1", "touch /run/go-on");
-    killed_at(bench, "n4", "waiting for cloud-final");
+    killed_at(bench, "n4", "waiting up to 300 s for cloud-final");
     bench.on("n4", "touch /run/cloud-init/result.json");
 }
 
@@ -105,7 +105,7 @@ fn killed_before_the_last_password(bench: &Bench) {
     bench.on("n1", "mv /usr/sbin/chpasswd /usr/sbin/chpasswd.real; printf '#!/bin/sh\nsleep 3; exit 1\n' > /usr/sbin/chpasswd; chmod 755 /usr/sbin/chpasswd");
     killed_at(bench, "n1", "checking the password");
     // A program that was on its way to the host must not find the real chpasswd.
-    bench.succeeds_on("n1", "! pgrep -f '[r]oot@notty|[p]erl -'");
+    bench.succeeds_on("n1", "! pgrep -f '[r]oot@notty|[s]kep/agent-'");
     bench.on("n1", "mv /usr/sbin/chpasswd.real /usr/sbin/chpasswd; test -s /root/.ssh/authorized_keys");
     assert_eq!(shadow(bench, "n1", "root"), before);
     bench.skep(&["plan", "--limit", "n1", "--accept-new-host-keys"]).prints("replace the password of root");

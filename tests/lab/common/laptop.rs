@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use skep::lab::Spec;
 
-use super::registry;
+use super::{image, registry};
 use crate::support::{Bench, Run, controller};
 
 const PAGE: &str = include_str!("../../../docs/first-hour.md");
@@ -20,12 +20,13 @@ pub(crate) const NODE: &str = "n1";
 pub(crate) const BOARDS: [&str; 3] = ["n2", "n3", "n4"];
 
 /// How each question of the page ends, and what the user types.
-const ANSWERS: [(&str, &str); 7] = [
+const ANSWERS: [(&str, &str); 8] = [
     ("[y/N] ", "y"),
     ("passphrase): ", ""),
     ("passphrase again: ", ""),
     ("asks for it): ", "1234"),
     ("password: ", "open barley"),
+    ("password of bee: ", "open barley"),
     ("confirm: ", "open barley"),
     ("for user 'me':", "open barley"),
 ];
@@ -78,18 +79,11 @@ impl<'a> Laptop<'a> {
 
     /// The lab's key stays, so that the test can look. The laptop does not have it.
     fn flash(&self, board: &str) {
-        let script = format!(
-            "{}
-             : >/root/.not_logged_in_yet; echo root:1234 | chpasswd; echo board >/etc/hostname; hostname board
-             printf 'PermitRootLogin yes\\nPasswordAuthentication yes\\n' >/etc/ssh/sshd_config.d/50-image.conf
-             mkdir -p /etc/docker; echo '{{\"insecure-registries\": [\"{}\"]}}' >/etc/docker/daemon.json
-             touch /run/go-on; systemctl start armbian-firstrun
-             while systemctl is-active -q armbian-firstrun; do sleep 0.2; done; cat /etc/ssh/ssh_host_ed25519_key.pub",
-            include_str!("armbian.sh"),
-            self.registry()
-        );
-        // The first boot has replaced the host key that the lab knows.
-        let line = format!("{} {}", self.bench.address(board), self.bench.on(board, &script));
+        image::flash(self.bench, board, "");
+        let options = format!(r#"{{"insecure-registries": ["{}"]}}"#, self.registry());
+        self.bench.on(board, &format!("mkdir -p /etc/docker; echo '{options}' >/etc/docker/daemon.json"));
+        // The first boot replaces the host key that the lab knows.
+        let line = format!("{} {}", self.bench.address(board), image::switch_on(self.bench, board));
         let known = OpenOptions::new().append(true).open(self.bench.lab().known_hosts());
         known.and_then(|mut file| file.write_all(line.as_bytes())).expect("the new key is recorded");
     }
@@ -217,15 +211,9 @@ impl<'a> Laptop<'a> {
 
     /// Asserts that nobody gets into the boards without a key.
     pub(crate) fn assert_boards_are_closed(&self) {
-        let opens = "perl -e 'my $hash = (getpwnam(q(root)))[1]; exit(crypt(q(1234), $hash) ne $hash)'";
         for board in self.boards {
-            self.bench.on(
-                board,
-                &format!(
-                    "! {opens} && sshd -T | grep -qx 'passwordauthentication no' && test ! -e /root/.not_logged_in_yet \
-                     && ! grep -rqs autologin /etc/systemd/system/*getty@*.d"
-                ),
-            );
+            image::assert_closed(self.bench, board, "1234");
+            self.bench.on(board, "sshd -T | grep -qx 'passwordauthentication no'");
         }
     }
 }

@@ -4,15 +4,13 @@ use serde::{Deserialize, Serialize};
 
 use super::units;
 use crate::facts::read::{names_in, those, value};
-use crate::host::{Host, consoles, text};
+use crate::host::root_disk::SmallRoot;
+use crate::host::{Host, consoles, systemd, text};
 use crate::resource::wizard::{MARKER, autologins, preset_users};
 
 /// Armbian's service for the first boot. It gives the host its own SSH host keys and addresses, and then disables
 /// itself.
 pub const FIRST_RUN: &str = "armbian-firstrun.service";
-
-/// Armbian creates this file if the file system can only grow after another boot.
-pub const RESIZE: &str = "/run/resize2fs-reboot";
 
 /// This file exists if something needs a reboot.
 pub const REBOOT: &str = "/run/reboot-required";
@@ -27,10 +25,10 @@ const NETWORKS: &[&str] =
 pub struct Boot {
     /// Whether [`MARKER`] exists.
     pub first_login: bool,
-    /// Whether [`FIRST_RUN`] has not run yet, or has failed.
+    /// Whether [`FIRST_RUN`] has yet to run, is running, or has failed.
     pub first_run: bool,
-    /// Whether [`RESIZE`] exists.
-    pub resize: bool,
+    /// The root file system, if it still has the size of its image.
+    pub small_root: Option<SmallRoot>,
     /// Settings that let a console log in without a password.
     pub autologin: Vec<String>,
     /// Consoles on which somebody is logged in without a password.
@@ -71,8 +69,8 @@ impl Boot {
         let exists = |path: &str| host.path(path).exists();
         Self {
             first_login: exists(MARKER),
-            first_run: units::wanted_by(host, "multi-user.target").iter().any(|unit| unit == FIRST_RUN),
-            resize: exists(RESIZE),
+            first_run: is_first_run_due(host),
+            small_root: SmallRoot::read(host),
             autologin: autologins(host).iter().flatten().map(|path| path.display().to_string()).collect(),
             consoles: consoles::open(host),
             preset_users: preset_users(host),
@@ -85,6 +83,12 @@ impl Boot {
             names: Names::read(host),
         }
     }
+}
+
+/// The service also stays enabled to try a tuning profile or GRUB's fonts again at the next boot.
+fn is_first_run_due(host: &Host) -> bool {
+    let is_enabled = units::wanted_by(host, "multi-user.target").iter().any(|unit| unit == FIRST_RUN);
+    is_enabled && !systemd::property(host, FIRST_RUN, "SubState").is_ok_and(|state| state == "exited")
 }
 
 impl Names {
@@ -140,11 +144,10 @@ mod tests {
                     "etc/systemd/system/serial-getty@.service.d/override.conf",
                     "[Service]\nExecStart=\nExecStart=-/usr/lib/armbian/armbian-autologin-agetty %I $TERM\n",
                 ),
-                ("run/resize2fs-reboot", ""),
             ],
         );
         let boot = Boot::read(&host);
-        assert!(boot.first_login && boot.first_run && boot.resize && !boot.reboot, "{boot:?}");
+        assert!(boot.first_login && boot.first_run && !boot.reboot, "{boot:?}");
         let drop_in = |unit| format!("/etc/systemd/system/{unit}@.service.d/override.conf");
         assert_eq!(boot.autologin, ["getty", "serial-getty"].map(drop_in));
     }

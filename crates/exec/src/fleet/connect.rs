@@ -226,6 +226,28 @@ fn find(sink: Sink) -> Find {
     })
 }
 
+/// Starts the agent of one host. A first login does that over several connections.
+pub(super) struct AgentOpener<'a> {
+    pub(super) node: &'a Node,
+    pub(super) sink: &'a Sink,
+    passwords: Passwords,
+    agents: Arc<Agents>,
+}
+
+impl AgentOpener<'_> {
+    /// `user` is the login of the connection.
+    pub(super) async fn open(&self, remote: Box<dyn Remote>, user: &str) -> Result<HostSession, Bootstrap> {
+        let Self { node, sink, passwords, agents } = self;
+        let mut on_push = |done, total| sink(Event::Pushing { node: node.name.clone(), done, total });
+        let privilege = Privilege {
+            elevation: Elevation::of(node.login.sudo, user),
+            passwords: passwords.clone(),
+            places: PLACES.map(str::to_owned).to_vec(),
+        };
+        HostSession::open(node.name.clone(), remote, Arc::clone(agents), privilege, &mut on_push).await
+    }
+}
+
 /// Connects to one host and starts its agent.
 struct Connector<'a> {
     node: &'a Node,
@@ -247,28 +269,32 @@ impl Connector<'_> {
         sink(Event::Connecting { node: node.name.clone() });
         let first = node.first_login.as_ref();
         let first_login = first.zip(self.options.first_logins.get(&node.name).copied());
+        if let Some((first, false)) = first_login {
+            // From now on, this is what sudo wants, if it wants a password.
+            passwords.login = self.new_password(first)?.or(passwords.login);
+            passwords.user.clone_from(&first.user);
+        }
+        let mut opener = AgentOpener { node, sink, passwords, agents };
         let (session, target) = match (first_login, first) {
             (Some((first, false)), _) => {
-                let new = self.new_password(first)?;
-                // From now on, this is what sudo wants, if it wants a password.
-                passwords.login = new.clone().or(passwords.login);
-                passwords.user.clone_from(&first.user);
-                self.first_login(first, target, new).await?
+                let (session, target) = self.first_login(first, target, &opener).await?;
+                (Arc::new(session), target)
             }
             (_, Some(_)) => self.connect_unless_fresh(target).await?,
             (_, None) => {
-                (skep_ssh::connect(&target, ssh).await.map_err(|error| Missed::of(node, &error))?, target)
+                let session =
+                    skep_ssh::connect(&target, ssh).await.map_err(|error| Missed::of(node, &error))?;
+                (Arc::new(session), target)
             }
         };
+        // sudo usually wants the password that was typed for the login.
+        opener.passwords.login = opener.passwords.login.or_else(|| ssh.identities.passwords.known(&target));
         let session = match first_login {
-            // A key opened the host, or the host was rebooted.
-            Some(_) => outlast(session, &target, ssh, sink, &[]).await?,
+            Some(_) => outlast(session, &target, ssh, &opener, &[]).await?,
             None => session,
         };
-        // sudo usually wants the password that was typed for the login.
-        passwords.login = passwords.login.or_else(|| ssh.identities.passwords.known(&target));
         let (login, host_key) = (password_login(&session, &target.user), session.host_key());
-        let opened = match self.start_agent(Box::new(session), &target.user, passwords, agents).await {
+        let opened = match opener.open(Box::new(session), &target.user).await {
             Ok(opened) => opened,
             Err(error) => {
                 return Err(match is_left_halfway(&error, node, &target, ssh).await {
@@ -278,7 +304,7 @@ impl Connector<'_> {
             }
         };
         if let Some((first, has_key)) = first_login {
-            let replaced = self.replace_image_password(first, &opened).await;
+            let replaced = self.replace_image_password(first, &opened, &target.user).await;
             // If a key already opened the host, a failure here does not end the session.
             match replaced {
                 Err(fault) if has_key => opened.set_password_fault(fault),
@@ -291,35 +317,20 @@ impl Connector<'_> {
         Ok(opened.reopened_by(log_in_again(target, ssh)))
     }
 
-    async fn start_agent(
-        &self,
-        remote: Box<dyn Remote>,
-        user: &str,
-        passwords: Passwords,
-        agents: Arc<Agents>,
-    ) -> Result<HostSession, Bootstrap> {
-        let Self { node, sink, .. } = self;
-        let mut on_push = |done, total| sink(Event::Pushing { node: node.name.clone(), done, total });
-        let (elevation, places) = (Elevation::of(node.login.sudo, user), PLACES.map(str::to_owned).to_vec());
-        let privilege = Privilege { elevation, passwords, places };
-        HostSession::open(node.name.clone(), remote, agents, privilege, &mut on_push).await
-    }
-
     fn report_connected(&self, begun: Instant) {
         let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         (self.sink)(Event::Connected { node: self.node.name.clone(), ms });
     }
 
     /// Logs in to a host that may be freshly flashed. Its key is only recorded once the host has the one that it keeps.
-    async fn connect_unless_fresh(&self, target: Target) -> Result<(skep_ssh::Session, Target), Missed> {
+    async fn connect_unless_fresh(&self, target: Target) -> Result<(Arc<skep_ssh::Session>, Target), Missed> {
         // Does not ask for a password that a first login is about to replace.
         let keys_only = target.password.is_none();
         let target = Target { pin_later: Some(PinLater::default()), keys_only, ..target };
-        let mut wait =
-            Wait::new("the SSH server to restart", KEYLESS).every(Duration::from_secs(1)).shown_by_caller();
+        let mut wait = Wait::new("the SSH server to restart", KEYLESS).every(Duration::from_secs(1));
         let session = loop {
             match skep_ssh::connect(&target, self.ssh).await {
-                Ok(session) => break session,
+                Ok(session) => break Arc::new(session),
                 Err(error) if missed::may_be_fresh(self.node, &error) => {
                     return Err(Missed::fresh(error.fault()));
                 }
@@ -336,7 +347,7 @@ impl Connector<'_> {
             Some(_) if is_interrupted(&session).await => {
                 return Err(Missed::fresh(Fault::new(&self.node.name, "its first login was interrupted")));
             }
-            Some(_) => settle(session, &target, self.ssh, self.sink).await?.0,
+            Some(_) => settle(session, &target, self.ssh, self.sink).await?,
             None => session,
         };
         Ok((session, Target { pin_later: None, ..target }))
@@ -347,19 +358,30 @@ impl Connector<'_> {
         &self,
         first: &FirstLogin,
         target: Target,
-        new: Option<SecretString>,
+        opener: &AgentOpener<'_>,
     ) -> Result<(skep_ssh::Session, Target), Fault> {
         let image = self.image(first)?;
+        let new = self.new_password(first)?;
         let (node, ssh, sink) = (&self.node.name, self.ssh.clone(), self.sink);
-        FirstLoginRun { node, first, target, ssh, image, new, sink }.enter().await
+        FirstLoginRun { node, first, target, ssh, image, new, sink, opener }.enter().await
     }
 
     /// Replaces the image's password, if it is still set.
-    async fn replace_image_password(&self, first: &FirstLogin, session: &HostSession) -> Result<(), Fault> {
+    async fn replace_image_password(
+        &self,
+        first: &FirstLogin,
+        session: &HostSession,
+        login: &str,
+    ) -> Result<(), Fault> {
         let image = self.image(first)?;
         let new = self.new_password(first)?;
         let Login { user, password, sudo_password, .. } = &self.node.login;
-        let needed = user.as_deref().filter(|_| password.is_some() || sudo_password.is_some());
+        let needed = if password.is_some() || sudo_password.is_some() {
+            user.as_deref()
+        } else {
+            // The user may have typed it.
+            session.sudo_wants(login).then_some(login)
+        };
         replace(session, first, KnownPasswords { image, new, needed }, self.sink).await
     }
 

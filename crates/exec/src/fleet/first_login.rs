@@ -13,30 +13,28 @@ mod replace;
 mod settle;
 mod wizard;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use password::{ARMBIAN, PasswdResult, transition};
 use secrecy::{ExposeSecret, SecretString};
-use settle::FirstBoot;
 use skep_agent::host::Fault;
 use skep_agent::resource::Progress;
 use skep_event::{Event, Sink};
 use skep_inventory::model::{FirstLogin, NodeName};
 use skep_ssh::{ConnectError, ExecError, PasswordStanding, Session, Target};
-use skep_wait::Wait;
+
+use super::connect::AgentOpener;
 
 pub(super) use halfway::is_left_halfway;
 #[cfg(all(test, target_os = "linux"))]
 pub(super) use halfway::sudo_takes;
 pub(super) use replace::{KnownPasswords, replace};
-pub(super) use settle::{is_interrupted, settle};
+pub(super) use settle::{is_interrupted, own_host_keys, settle};
 pub(super) use wizard::outlast;
 
 /// How long a host may take to restart its SSH server, or to get another address.
 const SSHD_RESTART_LIMIT: Duration = Duration::from_secs(90);
-
-/// How long a host may take to reboot.
-const REBOOT: Duration = Duration::from_secs(300);
 
 /// A freshly flashed host, and what is needed to log in to it.
 pub(super) struct FirstLoginRun<'a> {
@@ -50,6 +48,7 @@ pub(super) struct FirstLoginRun<'a> {
     /// The password that replaces it. If None, a random one. sudo may ask for it.
     pub(super) new: Option<SecretString>,
     pub(super) sink: &'a Sink,
+    pub(super) opener: &'a AgentOpener<'a>,
 }
 
 /// A host after a successful login.
@@ -71,7 +70,6 @@ impl FirstLoginRun<'_> {
         let lines = self.public_keys()?;
         self.tell("logging in with the image's password");
         let LoggedIn { session, target, by_image_password } = self.log_in().await?;
-        wizard::keep_presets(&session, &target.user).await;
         self.tell("installing keys");
         keys::install(&session, self.node, &lines).await?;
         let target = match self.replace_root_password().await {
@@ -79,19 +77,21 @@ impl FirstLoginRun<'_> {
             true => Target { password: Some(self.image.clone()), ..target },
             false => target,
         };
-        let session = outlast(session, &target, &self.ssh, self.sink, &lines).await?;
+        let session = Arc::new(session);
+        // Another user may need a password for sudo, so their wizard has to wait until that is set.
+        let session = if self.first.user == "root" {
+            outlast(session, &target, &self.ssh, self.opener, &lines).await?
+        } else {
+            session
+        };
         keys::install(&session, self.node, &lines).await?;
-        let (session, look) = settle(session, &target, &self.ssh, self.sink).await?;
+        let session = settle(session, &target, &self.ssh, self.sink).await?;
         // Again, because the first boot can replace them too.
         keys::install(&session, self.node, &lines).await?;
-        session.close().await;
+        drop(session);
         let target = self.by_key();
         let session = self.connect(&target).await.map_err(|error| self.keys_refused(&error))?;
         self.set_password_for_sudo(&session, by_image_password).await?;
-        let session = match look.resize_reboot {
-            true => self.reboot(session, &target, &look).await?,
-            false => session,
-        };
         Ok((session, target))
     }
 
@@ -103,9 +103,10 @@ impl FirstLoginRun<'_> {
         }
         let by_key = Target { pin_later: self.target.pin_later.clone(), ..self.by_key() };
         let Ok(session) = self.connect(&by_key).await else { return false };
+        let Ok(agent) = self.opener.open(Box::new(session), "root").await else { return false };
         let known = KnownPasswords { image: self.image.clone(), new: self.new.clone(), needed: None };
-        let is_done = replace::early(&session, self.first, &known).await;
-        session.close().await;
+        let is_done = replace::early(&agent, &known).await.is_ok();
+        agent.close().await;
         is_done
     }
 
@@ -253,24 +254,6 @@ impl FirstLoginRun<'_> {
         }
         Err(last
             .map_or_else(|| self.fault("the password cannot be changed"), |change| self.not_changed(&change)))
-    }
-
-    /// Reboots a host that needs this to enlarge its file system. Nothing runs on the host yet that this could disturb.
-    async fn reboot(&self, session: Session, target: &Target, look: &FirstBoot) -> Result<Session, Fault> {
-        self.tell("rebooting, so that its file system fills the SD card");
-        let root = if self.first.user == "root" { "" } else { "sudo -n " };
-        // The connection usually ends before the answer.
-        let _ = command::run(&session, "a reboot", &format!("{root}systemctl reboot"), b"").await;
-        drop(session);
-        let mut wait = Wait::new("the reboot", REBOOT).every(Duration::from_secs(1)).shown_by_caller();
-        while wait.goes_on().await {
-            let ssh = skep_ssh::Options { retry_for: wait.left(), ..self.ssh.clone() };
-            let session = skep_ssh::connect(target, &ssh).await.map_err(|error| gone(&error))?;
-            if matches!(settle::look(&session).await, Ok(Some(now)) if now.boot != look.boot) {
-                return Ok(session);
-            }
-        }
-        Err(self.fault("it does not reboot").help("reboot it by hand"))
     }
 
     async fn connect(&self, target: &Target) -> Result<Session, ConnectError> {

@@ -1,34 +1,16 @@
 //! The first contact with a host that may be freshly flashed, if the inventory has no `first_login` for it.
 
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::first_login::passwords::OTHER_IMAGES;
 use skep_agent::host::Fault;
 use skep_inventory::model::Node;
 use skep_plan::cluster::open_hosts::PasswordLogin;
 use skep_ssh::{SshConfig, Target};
 
 use super::connect::given;
+use super::first_login::own_host_keys;
 use super::first_login::password::ARMBIAN;
 use super::session::HostSession;
-
-/// The users and published passwords of other images: Raspberry Pi OS until 2022, DietPi, Orange Pi, Ubuntu.
-pub(super) const OTHER_IMAGES: [(&str, &str); 6] = [
-    ("pi", "raspberry"),
-    ("root", "dietpi"),
-    ("dietpi", "dietpi"),
-    ("root", "orangepi"),
-    ("orangepi", "orangepi"),
-    ("ubuntu", "ubuntu"),
-];
-
-/// Waits up to five minutes for the service that replaces the image's host keys, then prints the public keys. A power cut
-/// leaves empty private keys, which a first login replaces; their public keys are left out.
-const OWN_KEYS: &str = r#"for (1 .. 300) {
-    last if system("systemctl -q is-enabled armbian-firstrun 2>/dev/null && ! systemctl -q is-failed armbian-firstrun");
-    sleep 1;
-}
-system("cut", "-d ", "-f1,2", "$_.pub") for grep { -s } glob("/etc/ssh/ssh_host_*_key");
-__END__
-"#;
 
 /// How skep first logged in to a host.
 pub(super) struct FirstContact {
@@ -71,9 +53,7 @@ impl HostSession {
         let Some(shown) = self.shared.first_contact.get().and_then(|first| first.host_key.as_deref()) else {
             return Ok(());
         };
-        let (_, printed) = self.perl(&OWN_KEYS.into()).await.map_err(|error| error.fault(self.node()))?;
-        let mut own: Vec<String> =
-            printed.lines().filter(|line| line.contains(' ')).map(str::to_owned).collect();
+        let mut own = own_host_keys(self).await?;
         if own.is_empty() || own.iter().any(|key| key == shown.trim()) {
             return Ok(());
         }

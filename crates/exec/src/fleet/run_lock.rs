@@ -38,7 +38,7 @@ impl HostSession {
         claim: Claim,
         on_wait: &(dyn Fn(String) + Sync),
     ) -> Result<Locked, SessionError> {
-        let mut wait = Wait::new("the step of another run", FINISHING).every(PAUSE).shown_by_caller();
+        let mut wait = Wait::new("the step of another run", FINISHING).every(PAUSE);
         let mut locked = Locked::AtOnce;
         loop {
             let ask = Body::Lock { owner: owner.clone(), claim };

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use secrecy::{ExposeSecret, SecretString};
+use secrecy::SecretString;
 use skep_agent::facts::Facts;
 use skep_agent::facts::inspection::{Wanted, nfs};
 use skep_agent::host::{Fault, locked, unix_ms};
@@ -16,7 +16,7 @@ use skep_agent::resource::{Key, Observed, Progress};
 use skep_agent::wire::{Answer, Body};
 use skep_inventory::model::NodeName;
 use skep_ssh::Target;
-use tokio::io::{AsyncReadExt, Join};
+use tokio::io::Join;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -29,7 +29,7 @@ use super::fresh::FirstContact;
 use super::link::Link;
 use super::password::Passwords;
 use super::reconnect::{LinkState, LogIn};
-use super::remote::{Channel, Input, Output, Remote, Status};
+use super::remote::{Channel, Input, Output, Remote};
 use super::script::{self, Program, Start};
 
 /// A stream of bytes to a socket on a host.
@@ -83,9 +83,6 @@ pub(super) struct SessionState {
     /// How skep first logged in.
     pub(super) first_contact: OnceLock<FirstContact>,
 }
-
-/// How many bytes of a program's output are read.
-const LONGEST: u64 = 4096;
 
 /// Starts agents on one host.
 pub(super) struct Launcher {
@@ -234,15 +231,6 @@ impl HostSession {
     ) -> impl Fn() -> BoxFuture<'static, io::Result<Relay>> + Send + Sync + use<> {
         let (shared, socket) = (Arc::clone(&self.shared), socket.to_owned());
         move || Arc::clone(&shared).dial(socket.clone()).boxed()
-    }
-
-    /// Runs a program with the host's own perl and the agent's rights. `program` also contains the input of the
-    /// program. Returns how perl ended, and the first [`LONGEST`] bytes of its output.
-    pub(super) async fn perl(&self, program: &SecretString) -> Result<(Status, String), Bootstrap> {
-        let (output, mut exit) = self.start_perl(&[program.expose_secret().as_bytes()]).await?;
-        let mut printed = String::new();
-        let _ = output.take(LONGEST).read_to_string(&mut printed).await;
-        Ok((exit.wait().await?, printed))
     }
 
     /// Whether sudo on this host accepted the password of `user`.

@@ -33,6 +33,8 @@ pub struct OpenHost<'a> {
     marker: bool,
     /// Whether a console lets somebody in without a password.
     console: bool,
+    /// Whether a wizard with presets has left its console logged in, as on a card from Armbian's imager.
+    is_left_by_wizard: bool,
     /// Whether it is in a swarm, which knows its host name.
     pub keeps_name: bool,
 }
@@ -74,6 +76,8 @@ impl<'a> OpenHost<'a> {
             login: view.password_logins.get(&node.name).copied(),
             marker: wizard.is_some_and(|wizard| wizard.marker),
             console: wizard.is_some_and(|wizard| !wizard.autologin.is_empty() || !wizard.open.is_empty()),
+            is_left_by_wizard: wizard
+                .is_some_and(|wizard| wizard.autologin.is_empty() && !wizard.open.is_empty()),
             keeps_name: !host.facts.swarm_files.certificate.is_empty(),
         };
         (open.has_known_password() || open.marker || open.console).then_some(open)
@@ -87,12 +91,13 @@ impl<'a> OpenHost<'a> {
     /// Whether it is a freshly flashed Armbian board, which [`line`](Self::line) closes without locking the user out.
     pub fn is_fresh(&self) -> bool {
         let Node { first_login, login, .. } = self.node;
+        let has_new_image = self.marker || (self.is_left_by_wizard && !self.keeps_name);
         let is_recognised = match self.login {
             Some(PasswordLogin::Armbian) => true,
             Some(PasswordLogin::OtherImage) => false,
             // A first login does not ask for a password.
-            Some(PasswordLogin::Chosen) => self.marker && login.password.is_some(),
-            None => self.marker,
+            Some(PasswordLogin::Chosen) => has_new_image && login.password.is_some(),
+            None => has_new_image,
         };
         is_recognised && first_login.is_none() && !login.is_this_computer
     }
@@ -164,7 +169,8 @@ mod tests {
             (None, true, false, add),
             (Some(Chosen), true, false, Some("log in to n1 as root")),
             (Some(OtherImage), false, false, Some("set another password")),
-            (None, false, true, Some("`skep audit --limit n1`")),
+            (None, false, true, add),
+            (Some(Chosen), false, true, Some("`skep audit --limit n1`")),
         ] {
             let world = board(login, marker, console);
             let (view, case) = (world.view(), format!("{login:?} {marker} {console}"));

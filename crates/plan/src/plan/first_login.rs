@@ -34,8 +34,7 @@ impl FirstLogin {
         let user = &self.user;
         match self.begun {
             false => format!(
-                "log in for the first time as {user} with the image's password, install keys, change the password (reboots \
-                 if the image asks for it){WIZARD}"
+                "log in for the first time as {user} with the image's password, install keys, change the password{WIZARD}"
             ),
             true => format!("replace the password of {user}, if it is the image's{WIZARD}"),
         }
@@ -175,7 +174,7 @@ pub(super) fn more_later(steps: &[Step]) -> Finding {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use skep_inventory::model::{FirstLogin as Wanted, Role};
 
     use super::*;
@@ -183,7 +182,7 @@ mod tests {
     use crate::plan::tests::{on_bare_hosts, titles};
     use crate::world::World;
 
-    fn wanted_of() -> Wanted {
+    pub(in crate::plan) fn wanted_of() -> Wanted {
         Wanted {
             user: "root".to_owned(),
             password: None,

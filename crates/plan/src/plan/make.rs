@@ -28,6 +28,7 @@ const PASSES: &[fn(&ClusterView<'_>, &mut Draft)] = &[
     host::compare_all,
     super::group::arrange,
     first_login::replace_preset_passwords,
+    super::resize::arrange,
     reboot::arrange,
     super::causes::free_ports,
     in_turn::arrange,

@@ -78,7 +78,7 @@ impl Due {
 }
 
 /// Whether this run may reboot hosts.
-fn allowed(view: &ClusterView<'_>) -> bool {
+pub(super) fn allowed(view: &ClusterView<'_>) -> bool {
     match view.inventory.boot.reboot {
         RebootPolicy::Auto => true,
         RebootPolicy::Ask => view.choices.reboot,
@@ -122,16 +122,21 @@ pub(super) fn arrange(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft
     }
 }
 
-/// One node's steps.
+/// The reboot of one node. A member is drained meanwhile.
+pub(super) fn steps(node: &Node, host: &Host, what_for: String, membership: &Membership) -> Vec<Step> {
+    let reboot = Change::Reboot(reboot::Desired {
+        boot_id: host.facts.system.boot_id.clone(),
+        what_for,
+        engine: matches!(host.facts.engine, Engine::Running(_)),
+    });
+    while_drained(&node.name, vec![Step::change(&node.name, reboot)], membership)
+}
+
+/// One node's reboot, and the check that it has helped.
 fn turn(node: &Node, host: &Host, due: &Due, membership: &Membership) -> Vec<Step> {
     let step = |action| Step { node: node.name.clone(), action };
-    let reboot = Action::Change(Change::Reboot(reboot::Desired {
-        boot_id: host.facts.system.boot_id.clone(),
-        what_for: due.what_for(),
-        engine: matches!(host.facts.engine, Engine::Running(_)),
-    }));
     let check = || Action::Change(Change::Boot(boot::Change::Check { controllers: due.controllers.clone() }));
-    let mut steps = while_drained(&node.name, vec![step(reboot)], membership);
+    let mut steps = steps(node, host, due.what_for(), membership);
     steps.extend((!due.controllers.is_empty()).then(check).map(step));
     steps
 }

@@ -16,7 +16,9 @@ pub(super) fn refusal(node: &Node, host: &Host, has_steps: impl Fn(PhaseName) ->
         return None;
     }
     let disk = &host.facts.storage;
-    let (cause, help) = unusable(disk).or_else(|| has_steps(Packages).then(|| noexec(disk)).flatten())?;
+    // The plan enlarges such a file system first.
+    let trouble = if host.facts.resize.is_some() { read_only(disk) } else { unusable(disk) };
+    let (cause, help) = trouble.or_else(|| has_steps(Packages).then(|| noexec(disk)).flatten())?;
     let name = &node.name;
     Some(Finding::on_node(name, cause, help))
 }

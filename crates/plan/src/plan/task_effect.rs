@@ -113,7 +113,9 @@ fn of_change(change: &Change) -> TaskEffect<'static> {
         // A running task keeps what it has mounted.
         Mount(_) | Exports(_) | Disk(_) | Devices(_) | Directory(_) | File(_) | Tree(_) => TaskEffect::None,
         Module(_) | Sysctl(_) | Repository(_) | Hold(_) | Member(_) | Clock(_) | Boot(_) => TaskEffect::None,
-        Account(_) | Basics(_) | Sshd(_) | Wizard(_) | OwnUnit(_) | Footprint(_) => TaskEffect::None,
+        Account(_) | Basics(_) | Sshd(_) | Wizard(_) | Resize(_) | OwnUnit(_) | Footprint(_) => {
+            TaskEffect::None
+        }
         // skep cannot know what a command of the user does.
         Hook(_) => TaskEffect::None,
     }

@@ -65,6 +65,7 @@ pub(crate) fn bare(key: &Key) -> Observed {
         Key::Clock(()) => Observed::Clock(clock::Moment { boot_ms: 1000, unix_ms: 0 }),
         Key::Hook(_) => Observed::Hook(hook::Observed::default()),
         Key::Boot(_) => Observed::Boot(boot::Observed::default()),
+        Key::Resize(()) => Observed::Resize(None),
         Key::Reboot(()) => Observed::Reboot(reboot::Observed { boot_id: "a".to_owned() }),
         Key::Iptables(()) => Observed::Iptables(iptables::Observed::default()),
         Key::Account(_) => Observed::Account(account::Observed { has_sudo: true, ..Default::default() }),
@@ -170,6 +171,7 @@ pub(super) fn settled(resource: &Resource) -> Observed {
         | Resource::Clock(_)
         | Resource::Hook(_)
         | Resource::Reboot(_)
+        | Resource::Resize(())
         | Resource::Account(_)
         | Resource::Basics(_)
         | Resource::Sshd(_)

@@ -14,7 +14,8 @@ const CONSOLE: &str = concat!(include_str!("older-wizard.sh"), include_str!("con
 /// The boards after the first boot's start: one password, no keys, a console on which the wizard runs.
 fn flash(bench: &Bench) {
     let presets = format!(
-        "PRESET_ROOT_PASSWORD=\"{}\"\nPRESET_USER_NAME=\"Bee\"\nPRESET_USER_PASSWORD='{}'\n",
+        "PRESET_ROOT_PASSWORD=\"{}\"\nPRESET_USER_NAME=\"Bee\"\nPRESET_USER_PASSWORD='{}'\n\
+         PRESET_DEFAULT_REALNAME=Bee\nPRESET_LOCALE=C.UTF-8\nSET_LANG_BASED_ON_LOCATION=y\n",
         PRESETS[0], PRESETS[1]
     );
     for (node, presets) in [("n1", presets.as_str()), ("n2", "")] {
@@ -70,7 +71,7 @@ pub(super) fn consoles() {
         "test -e /run/wizard-is-over && su bee -c 'sudo -n true' && test ! -e /var/lib/skep/presets",
     );
     let told = format!("{}{}", run.stdout, run.stderr);
-    assert!(told.contains("waiting for Armbian's first-login wizard"), "{told}");
+    assert!(told.contains("waiting up to 900 s for Armbian's first-login wizard"), "{told}");
     let everywhere =
         "grep -rlE 'preset-(root|user)-3' /root /home /etc /var/lib/skep /var/log /run 2>/dev/null";
     assert_eq!(bench.on("n1", &format!("{everywhere} || true")), "");

@@ -1,4 +1,4 @@
-//! Boards with presets and a script of their owner, which skep meets at random moments.
+//! Boards with the wizard of Armbian 26.08, presets and a script of their owner, which skep meets at random moments.
 //!
 //! `SKEP_RANDOM_RUNS=10 cargo test --test lab presets` runs each case at ten moments.
 
@@ -14,7 +14,8 @@ use crate::support::{Bench, Run};
 pub(super) mod penalties;
 
 const PRESETS: &str = "PRESET_ROOT_PASSWORD=preset-root\nPRESET_USER_NAME=bee\nPRESET_USER_PASSWORD=preset-user\n\
-                       PRESET_DEFAULT_REALNAME=Bee\nPRESET_TIMEZONE=UTC\n";
+                       PRESET_DEFAULT_REALNAME=Bee\nPRESET_TIMEZONE=UTC\nPRESET_LOCALE=C.UTF-8\n\
+                       SET_LANG_BASED_ON_LOCATION=n\n";
 const UP: [&str; 3] = ["up", "--yes", "--accept-new-host-keys"];
 const CONSOLE: &str = "serial-getty@pts-$(cat /run/console.number)";
 const FIRST_BOOT: &str = "touch /run/go-on; systemctl start --no-block armbian-firstrun";
@@ -25,8 +26,7 @@ fn board(release: &str) -> Bench {
     let bench = Bench::up("presets", Spec { nodes: 1, release: Some(release.to_owned()), ..Spec::default() });
     let (wizard, script) = (include_str!("wizard.sh"), include_str!("provisioning.sh"));
     bench.on("n1", &format!(
-        "set -e; command -v login || {{ apt-get -qq update && apt-get -qq install login; }}
-         mkdir /usr/lib/armbian; mkfifo /run/slow-card
+        "set -e; mkdir /usr/lib/armbian; mkfifo /run/slow-card
          printf 'PermitRootLogin yes\\nPasswordAuthentication yes\\n' >/etc/ssh/sshd_config.d/50-image.conf
          echo '[ ! -f /root/.not_logged_in_yet ] || bash /usr/lib/armbian/armbian-firstlogin' >/etc/profile.d/wizard.sh
          cat >/usr/lib/armbian/armbian-firstlogin <<'END'\n{wizard}END
@@ -120,7 +120,7 @@ fn at_a_question(bench: &Bench, moment: Duration) {
 /// The first boot is slow, the console late, and the run ends after the first login, as with the answer "no".
 fn before_the_console(bench: &Bench, moment: Duration) {
     flash(bench, PRESETS);
-    killed_at(bench, "n1", "waiting for ");
+    killed_at(bench, "n1", "waiting up to ");
     assert_eq!(passwords(bench), "", "before the first boot is over");
     thread::scope(|scope| {
         scope.spawn(|| {

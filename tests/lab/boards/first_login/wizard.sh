@@ -1,5 +1,5 @@
 #!/bin/bash
-# A stand-in for Armbian's wizard. Like that, it runs the owner's script in its own shell, and removes its marker last.
+# A stand-in for the wizard of Armbian 26.08. Like that, it runs the owner's script in its own shell, and removes its marker last.
 marker=/root/.not_logged_in_yet
 trap '[ -z "$through" ] || rm -f $marker' EXIT
 trap exit HUP TERM

@@ -107,7 +107,7 @@ impl Executor<'_> {
                         .into());
                 }
                 (Start::Waits(cause), _) if cause != reported => {
-                    self.reporter(node)(Progress::text(format!("{service}: {cause}")));
+                    self.reporter(node)(Progress::text(format!("{wait}: {cause}")));
                     reported = cause;
                 }
                 (Start::Waits(_), _) => {}

@@ -16,6 +16,7 @@ use skep_inventory::model::Inventory;
 use skep_stack::compose::Document;
 use skep_stack::on_purpose;
 use skep_stack::project::{Remembers, earlier, parts};
+use skep_wait::stop::must_finish;
 
 use super::watch::Launch;
 use super::{Compose, masked};
@@ -92,6 +93,7 @@ impl<'a> ProjectExecutor<'a> {
 
     /// Does the work. Returns whether all its services run.
     pub async fn run(&self) -> Result<bool, Fault> {
+        let _change = must_finish();
         match &self.change.work {
             Work::Deploy(rollout) => Box::pin(self.deploy(rollout)).await,
             Work::Restart(deployed, keys) => {

@@ -15,12 +15,13 @@ use skep_plan::plan::{Action, Phase, PhaseName, Plan, Step};
 use skep_ssh::ExecError;
 use tokio::io::{AsyncWriteExt, BufReader, DuplexStream, duplex, split};
 
-use crate::apply::{Account, ExecuteOptions, Sessions, Stop, execute_steps};
+use crate::apply::{Account, ExecuteOptions, Sessions, execute_steps};
 use crate::download::{Downloads, Mode};
 use crate::fleet::{
     Agents, Channel, Elevation, Exit, HostSession, Keep, LogIn, Passwords, Privilege, Refusal, Remote,
     Status, frames,
 };
+use skep_wait::stop::Stop;
 
 /// The next request and its answer. Without an answer, the connection breaks.
 type Turn = (&'static str, Option<Answer>);
@@ -61,7 +62,9 @@ fn kind(body: &Body) -> &'static str {
         | Body::Listen { .. }
         | Body::Probe(_)
         | Body::Heard
-        | Body::Exercise(_) => "other",
+        | Body::Exercise(_)
+        | Body::AdvanceFirstBoot
+        | Body::ReplacePasswords(_) => "other",
     }
 }
 

@@ -14,6 +14,7 @@ use skep_inventory::model::NodeName;
 use skep_stack::convert::Stack;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Planned, Versions, of_stack};
+use skep_wait::stop::must_finish;
 
 use super::compare::Comparer;
 use super::{Contents, Deploy, Manager, Waiting};
@@ -54,6 +55,7 @@ impl StackExecutor<'_> {
         contents: &Contents,
         logins: Option<&Logins>,
     ) -> Result<bool, Error> {
+        let _change = must_finish();
         let Self { manager, change, waiting, .. } = *self;
         let promises = self.promises().await?;
         let planned = &self.add_pins().await?;
@@ -86,6 +88,7 @@ impl StackExecutor<'_> {
 
     /// Removes whole stacks. Returns whether all other services still run.
     pub async fn remove(&self) -> Result<bool, Error> {
+        let _change = must_finish();
         let promises = self.promises().await?;
         self.add_pins().await?;
         self.remove_stacks().await?;
@@ -120,6 +123,7 @@ impl StackExecutor<'_> {
         &self,
         send: impl AsyncFn(&Service, &Spec) -> Result<Service, Error>,
     ) -> Result<bool, Error> {
+        let _change = must_finish();
         let promises = self.promises().await?;
         let planned = self.add_pins().await?;
         let requests =

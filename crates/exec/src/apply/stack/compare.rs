@@ -9,8 +9,8 @@ use skep_stack::login::Logins;
 use skep_wait::Wait;
 
 use super::Manager;
-use crate::apply::Stop;
 use crate::apply::sightings::Sightings;
+use skep_wait::stop::Stop;
 
 /// What a comparison needs from its run.
 pub(in crate::apply) struct Comparer<'a> {

@@ -18,7 +18,8 @@ use tokio::time::sleep;
 
 use super::Manager;
 use super::logs::secret_values;
-use crate::apply::{Stop, millis};
+use crate::apply::millis;
+use skep_wait::stop::Stop;
 
 /// How a command waits for services.
 #[derive(Clone, Copy)]

@@ -22,7 +22,7 @@ impl SwarmExecutor<'_> {
     ) -> Result<(), StepError> {
         let (_, manager) = self.manager(node, false).await?;
         let before = manager.replace_root().await?;
-        let mut wait = Wait::new("the new certificates", LIMIT).shown_by_caller();
+        let mut wait = Wait::new("the new certificates of the members", LIMIT).shown_by_caller();
         loop {
             // Managers choose a new leader if the old one renews its certificate, and cannot answer then.
             if let Ok(change) = manager.root_change(&before).await {
@@ -30,7 +30,7 @@ impl SwarmExecutor<'_> {
                     return Ok(());
                 }
                 let (done, total) = (change.renewed as u64, change.nodes as u64);
-                report(Progress { text: "renewing the certificates of the members".to_owned(), done, total });
+                report(Progress { text: wait.to_string(), done, total });
             }
             if !wait.goes_on().await {
                 let cause = format!("not all members have a new certificate after {} s", LIMIT.as_secs());

@@ -9,7 +9,7 @@ use skep_agent::host::Fault;
 use skep_event::Event;
 use skep_inventory::model::{Connection, Node};
 
-use super::{Connector, Missed};
+use super::{AgentOpener, Connector, Missed};
 use crate::fleet::this_computer::IS_LINUX;
 use crate::fleet::{Agents, HostSession, Keyring, Local, Passwords, Remote};
 
@@ -27,7 +27,9 @@ impl Connector<'_> {
             login: if is_own_login { secrets.of(node, &node.login.password)? } else { None },
             ..Passwords::of(&node.name.0, &local.user, keyring)
         };
-        let opened = self.start_agent(Box::new(local.clone()), &local.user, passwords, agents).await;
+        let opened = AgentOpener { node, sink: self.sink, passwords, agents }
+            .open(Box::new(local.clone()), &local.user)
+            .await;
         let opened = opened.map_err(|error| Missed::without_agent(node, &error))?;
         self.report_connected(begun);
         Ok(opened

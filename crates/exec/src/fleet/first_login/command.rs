@@ -18,6 +18,12 @@ pub(super) async fn run(
     within(LIMIT, what, session.run(command, input)).await
 }
 
+/// Whether the host no longer runs commands over this connection, for example because it shuts down.
+pub(super) async fn is_lost(session: &Session) -> bool {
+    let output = run(session, "`true`", "true", b"").await;
+    !output.is_ok_and(|output| output.status.code.is_some())
+}
+
 /// The result of `work`, which is given up after `limit`.
 pub(super) async fn within<T, E: From<ExecError>>(
     limit: Duration,
