@@ -4,6 +4,7 @@
 //! The user is asked as late as possible: for a passphrase after the server has accepted the key, for a password after
 //! the server has refused all keys.
 
+mod agent_keys;
 mod attempt;
 mod offer;
 mod penalty;
@@ -144,18 +145,19 @@ impl<'a> Authentication<'a> {
     /// Opens the agent and lists its keys. If the agent does not answer, notes that and goes on without it.
     async fn connect_agent(&mut self, socket: &Path) -> Vec<AgentIdentity> {
         let listed = async {
-            let mut agent = AgentClient::connect_uds(socket).await?;
+            let mut stream = UnixStream::connect(socket).await?;
             if let Some(binding) = self.handle.agent_session_binding() {
                 // Agents before OpenSSH 8.9 do not know bindings and do not need them.
-                let _ = agent.bind_session(binding, false).await;
+                let _ = AgentClient::connect(&mut stream).bind_session(binding, false).await;
             }
-            let held = agent.request_identities().await?;
-            Ok::<_, russh::keys::Error>((agent, held))
+            let keys = agent_keys::list(&mut stream).await?;
+            Ok::<_, russh::keys::Error>((stream, keys))
         };
         match listed.await {
-            Ok((agent, held)) => {
-                self.agent = Some(agent);
-                held
+            Ok((stream, keys)) => {
+                self.agent = Some(AgentClient::connect(stream));
+                self.tried.extend(keys.skipped);
+                keys.usable
             }
             Err(error) => {
                 self.tried.push(Attempt::of_agent(socket, &error));

@@ -3,8 +3,6 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use russh::keys::ssh_encoding::Error::CharacterEncoding;
-
 /// One way to log in that did not work.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
@@ -32,14 +30,8 @@ impl Attempt {
 
     /// An agent that has not listed its keys.
     pub(super) fn of_agent(socket: &Path, error: &russh::keys::Error) -> Self {
-        let (result, remedy) = match error {
-            russh::keys::Error::SshEncoding(CharacterEncoding) => (
-                "the comment of one of its keys is not UTF-8".to_owned(),
-                "find that key with `ssh-add -l`, change its comment with `ssh-keygen -c -f KEY`, and add it again",
-            ),
-            other => (other.to_string(), "start the agent (`ssh-agent`), or unset SSH_AUTH_SOCK"),
-        };
-        Self::new(format!("agent at {}", socket.display()), result).remedy(Remedy::say(remedy))
+        let remedy = "start the agent (`ssh-agent`), or unset SSH_AUTH_SOCK";
+        Self::new(format!("agent at {}", socket.display()), error.to_string()).remedy(Remedy::say(remedy))
     }
 
     /// russh ends the connection before any key or password is judged.

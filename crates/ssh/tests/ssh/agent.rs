@@ -221,20 +221,13 @@ async fn an_agent_full_of_keys_leaves_room_for_what_is_wanted() {
 }
 
 #[tokio::test]
-async fn a_comment_in_another_encoding_is_named_and_the_advice_ends_that() {
+async fn a_key_with_a_comment_in_another_encoding_signs() {
     let Some(server) = Sshd::start() else { return };
     let key = sshd::generate_key(server.dir.path(), "commented", "ed25519", "");
-    let set_comment = |comment: &[u8]| {
-        let mut keygen = Command::new("ssh-keygen");
-        keygen.args(["-c", "-C"]).arg(OsStr::from_bytes(comment)).arg("-f").arg(&key);
-        assert!(keygen.output().unwrap().status.success());
-    };
     only(&server, &key);
-    set_comment(b"K\xfcche");
+    let mut keygen = Command::new("ssh-keygen");
+    keygen.args(["-c", "-C"]).arg(OsStr::from_bytes(b"K\xfcche")).arg("-f").arg(&key);
+    assert!(keygen.output().unwrap().status.success());
     let agent = Agent::start(server.path("agent.sock"), std::slice::from_ref(&key));
-    let error = refusal(&by_agent(&server), &agent.options()).await;
-    assert!(error.to_string().contains("the comment of one of its keys is not UTF-8"), "{error}");
-    set_comment(b"kitchen");
-    agent.add(&[], &key);
     connect(&by_agent(&server), &agent.options()).await.expect("a session");
 }
