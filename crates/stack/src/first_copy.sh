@@ -15,10 +15,20 @@ user=()
 become() { user=(setpriv --reuid "${1%:*}" --regid "${1#*:}" --clear-groups); }
 as_user() { "${user[@]}" "$@"; }
 files_of_image() { docker cp "$container:$folder/." -; }
+volumes_of_image() {
+    # shellcheck disable=SC2016
+    docker image inspect -f '{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}' -- "$image" 2>/dev/null
+}
 
 copy() {
     docker rm --volumes "$container" >/dev/null 2>&1 || true
-    said=$(docker create --name "$container" --pull never --network none --entrypoint none -- "$image" 2>&1 | tail -n 1) || {
+    # A `VOLUME` would show a folder of root even if the image has none there. The engine makes no volume at the path of a
+    # tmpfs, and `docker cp` does not mount a tmpfs.
+    local path no_volumes=()
+    while IFS= read -r path; do
+        [[ $path != /* || $path == *:* ]] || no_volumes+=(--tmpfs "$(realpath -ms -- "$path")")
+    done < <(volumes_of_image)
+    said=$(docker create --name "$container" "${no_volumes[@]}" --pull never --network none --entrypoint none -- "$image" 2>&1 | tail -n 1) || {
         echo "no-image $said"
         exit 0
     }

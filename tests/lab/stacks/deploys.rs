@@ -3,6 +3,9 @@
 use std::fs;
 use std::io::{BufRead, BufReader};
 
+use skep_stack::first_copy::FirstCopy;
+use skep_stack::trial::Volume;
+
 use crate::support::{Bench, NEWEST, Run, Test};
 
 pub(super) fn trials() -> Vec<Test> {
@@ -58,12 +61,42 @@ pub(crate) fn deploy(bench: &Bench, stack: &str, services: &str, more: &[&str]) 
 fn truth(release: &str) {
     let bench = swarm(Some(release));
     std::thread::scope(|scope| {
-        for case in [crash, stopped_update, slow_host_port, same_tasks, unhealthy, unallocated] {
+        for case in [crash, stopped_update, slow_host_port, same_tasks, unhealthy, unallocated, first_copy] {
             let bench = &bench;
             scope.spawn(move || case(bench));
         }
     });
     node_off(&bench);
+}
+
+/// A bound folder stands for a share that does not squash root.
+fn first_copy(bench: &Bench) {
+    bench.on(
+        "n1",
+        "set -e; cd $(mktemp -d); mkdir empty; install -d -o 999 -m 700 own; touch own/file
+        tar -c empty own | docker import -c 'VOLUME /music/ /deep/cache /empty /own' - localhost:1/volumes:1",
+    );
+    for (target, expected) in
+        [("/music", "1000 770"), ("/deep", "1000 770"), ("/empty", "0 755"), ("/own", "999 700 file")]
+    {
+        let folder = format!("/srv/first-copy{target}");
+        bench.on("n1", &format!("install -d -o 1000 -m 770 {folder}"));
+        let copy = FirstCopy {
+            service: "app".into(),
+            image: "localhost:1/volumes:1".into(),
+            volume: Volume {
+                name: "data".into(),
+                kind: "none".into(),
+                options: "bind".into(),
+                device: folder.clone(),
+            },
+            subpath: String::new(),
+            target: target.into(),
+        };
+        bench.on("n1", &copy.script());
+        let found = bench.on("n1", &format!("echo $(stat -c '%u %a' {folder}; ls -A {folder})"));
+        assert_eq!(found.trim(), expected, "{target}");
+    }
 }
 
 fn crash(bench: &Bench) {
