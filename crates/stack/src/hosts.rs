@@ -18,6 +18,7 @@ use super::placement::eligible;
 use super::plan::{ServiceChange, advice};
 use super::plugins::{Plugin, missing};
 
+use super::share_trial::is_rejected_by_kernel;
 use super::tasks::hint;
 use super::trial::{Volume, VolumeTrouble, volumes};
 
@@ -240,6 +241,14 @@ fn about_volume(volume: &Volume, fault: &VolumeTrouble, nodes: &str) -> (String,
         VolumeTrouble::NoDirectory => (
             format!("the server {server} has no directory `{device}`"),
             "create it there, or correct the path".to_owned(),
+        ),
+        VolumeTrouble::Mount(reason) if is_rejected_by_kernel(reason) => (
+            format!(
+                "{nodes} cannot mount `{device}` of {server}: the kernel rejects an option of `{options}`"
+            ),
+            "if the kernel has only NFS 4.0, write `vers=4.0` in the options of the volume or its share; \
+             `dmesg` on the node names a wrong option"
+                .to_owned(),
         ),
         VolumeTrouble::Mount(reason) => (
             format!("{nodes} cannot mount `{device}` of {server}: {reason}"),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use skep_agent::resource::Change;
 use skep_inventory::model::{Inventory, NodeName, Share};
-use skep_inventory::nfs_options::{options, version_of};
+use skep_inventory::nfs_options::{options, version, version_of};
 use skep_inventory::sharing::{self, asked_path, negotiates, server_address};
 use skep_plan::cluster::{ClusterView, Finding, Host};
 use skep_plan::plan::{Action, PhaseName, Plan};
@@ -13,14 +13,16 @@ use skep_plan::plan::{Action, PhaseName, Plan};
 use crate::trial::{Volume, VolumeTrouble};
 use crate::volumes::volume_options;
 
-/// The versions to try with a NAS, best first.
-const VERSIONS: [&str; 4] = ["4.2", "4.1", "4.0", "3"];
+/// The versions to try with a NAS, best first. They compare as text.
+pub const VERSIONS: [&str; 4] = ["4.2", "4.1", "4.0", "3"];
 
 /// Why a node cannot mount a share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
     /// The server lacks the version.
     Version,
+    /// The node's kernel lacks the version, or does not know another option. It answers both with `EINVAL`.
+    Kernel,
     /// The server does not let the node in.
     Denied,
     /// The server shows the node no such path. NFS 4 also says that to a client that it does not let in.
@@ -71,6 +73,13 @@ impl<'i> Trial<'i> {
         }
     }
 
+    /// Leaves out the versions above this one.
+    #[must_use]
+    pub fn at_most(mut self, highest: &str) -> Self {
+        self.attempts.retain(|attempt| version(&attempt.options) <= Some(highest));
+        self
+    }
+
     /// The mount to try next. None if the trial is over.
     pub fn next_attempt(&self) -> Option<&Volume> {
         self.attempts.last()
@@ -82,14 +91,18 @@ impl<'i> Trial<'i> {
         let mut own = faults.iter().filter(|(volume, _)| *volume == attempt);
         let Some(obstacle) = own.find_map(|(_, trouble)| Obstacle::of(trouble)) else {
             self.attempts.clear();
-            self.result =
-                Ok(skep_inventory::nfs_options::version(&attempt.options).unwrap_or_default().to_owned());
+            self.result = Ok(version(&attempt.options).unwrap_or_default().to_owned());
             return;
         };
         if matches!(obstacle, Obstacle::Other(_) | Obstacle::Untried) {
             self.attempts.clear();
         }
-        if matches!(self.result, Err(Obstacle::Untried | Obstacle::Version)) || obstacle == Obstacle::Denied {
+        let says_more = match &self.result {
+            Err(Obstacle::Untried | Obstacle::Kernel) => true,
+            Err(Obstacle::Version) => obstacle != Obstacle::Kernel,
+            _ => obstacle == Obstacle::Denied,
+        };
+        if says_more {
             self.result = Err(obstacle);
         }
     }
@@ -120,6 +133,10 @@ impl<'i> Trial<'i> {
             Obstacle::Version => {
                 (format!("{server} lacks its version of NFS"), self.help_with_version().to_owned())
             }
+            Obstacle::Kernel => (
+                "its kernel rejects the version of NFS, or another option".to_owned(),
+                self.help_with_kernel().to_owned(),
+            ),
             Obstacle::Other(reason) => (
                 reason.clone(),
                 format!(
@@ -129,6 +146,14 @@ impl<'i> Trial<'i> {
         };
         let finding = Finding::of(node, format!("{node} cannot mount the share `{name}`: {cause}"), help);
         Some(finding.seen(format!("a trial mount of {server}:{path}"), "it has failed"))
+    }
+
+    fn help_with_kernel(&self) -> &'static str {
+        if negotiates(self.share) {
+            "check the `options` of the share's `mount`; `dmesg` on the node names a wrong one"
+        } else {
+            "if the kernel has only NFS 4.0, write `vers=4.0` in the `options` of the share's `mount`; `dmesg` on the node names a wrong option"
+        }
     }
 
     fn help_with_version(&self) -> &'static str {
@@ -157,11 +182,45 @@ impl Obstacle {
             Self::Untried
         } else if says(&["protocol not supported"]) {
             Self::Version
+        } else if is_rejected_by_kernel(reason) {
+            Self::Kernel
         } else if says(&["permission denied", "not permitted"]) {
             Self::Denied
         } else {
             Self::Other(reason.clone())
         })
+    }
+}
+
+/// Whether this is how mount(8) reports `EINVAL`.
+pub(crate) fn is_rejected_by_kernel(reason: &str) -> bool {
+    ["bad option", "invalid argument"].iter().any(|words| reason.to_lowercase().contains(words))
+}
+
+/// What the trials of one share on several nodes say about a version for all of them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CommonVersion {
+    /// Each node that can mount the share has taken this version.
+    Found(String),
+    /// The nodes differ, and must try again from this version down. A kernel with a higher version may lack this one.
+    AtMost(String),
+    /// No node can mount the share.
+    Unmounted,
+    /// No node can mount the share, and other nodes would fail too.
+    Unreachable,
+}
+
+impl CommonVersion {
+    /// Compares trials that are over.
+    pub fn of(trials: &[Trial<'_>]) -> Self {
+        let mut taken = BTreeSet::from_iter(trials.iter().filter_map(|trial| trial.result.clone().ok()));
+        let is_unreachable = trials.iter().any(|trial| matches!(trial.result, Err(Obstacle::Other(_))));
+        match taken.pop_first() {
+            Some(only) if taken.is_empty() => Self::Found(only),
+            Some(lowest) => Self::AtMost(lowest),
+            None if is_unreachable => Self::Unreachable,
+            None => Self::Unmounted,
+        }
     }
 }
 
@@ -221,15 +280,17 @@ mod tests {
 
     use super::*;
 
-    /// Tries a NAS that gives these answers in turn. Returns the version, or the message with its help.
-    fn tried(options: &str, answers: &[&str]) -> Result<String, String> {
+    fn inventory(options: &str) -> Inventory {
         let text = format!(
             "nodes: {{n1: {{address: 10.0.0.1, role: manager}}}}\n\
              shares: {{m: {{from: 'nas:/m', mount: {{at: /mnt/m, options: [{options}]}}}}}}"
         );
-        let inventory = skep_inventory::read("c.yml".as_ref(), &text, &Surroundings::of("c.yml".as_ref()))
-            .unwrap()
-            .inventory;
+        skep_inventory::read("c.yml".as_ref(), &text, &Surroundings::of("c.yml".as_ref())).unwrap().inventory
+    }
+
+    /// Tries a NAS that gives these answers in turn. Returns the version, or the message with its help.
+    fn tried(options: &str, answers: &[&str]) -> Result<String, String> {
+        let inventory = inventory(options);
         let mut trial = Trial::of(&inventory.shares[0], &inventory);
         for answer in answers {
             let attempt = trial.next_attempt().expect("it goes on").clone();
@@ -242,6 +303,38 @@ mod tests {
     }
 
     const OLD: &str = "Protocol not supported";
+    const EINVAL: &str = "bad option; for several filesystems (e.g. nfs, cifs) you might need a /sbin/mount.<type> helper program";
+
+    #[test]
+    fn a_kernel_with_only_4_0_gets_that_version() {
+        assert_eq!(tried("", &[EINVAL, "Invalid argument", ""]).unwrap(), "4.0");
+    }
+
+    #[test]
+    fn nodes_find_a_version_that_all_have() {
+        use CommonVersion::{AtMost, Found, Unmounted};
+        let inventory = inventory("");
+        let on_kernel = |versions: &str, highest: &str| {
+            let mut trial = Trial::of(&inventory.shares[0], &inventory).at_most(highest);
+            while let Some(attempt) = trial.next_attempt().cloned() {
+                let has_it = versions.split(' ').any(|own| version(&attempt.options) == Some(own));
+                let fault = (!has_it).then(|| (attempt, VolumeTrouble::Mount(EINVAL.to_owned())));
+                trial.record(&BTreeSet::from_iter(fault));
+            }
+            trial
+        };
+        for (kernels, highest, expected) in [
+            (["4.2 4.0", "4.2"], "4.2", Found("4.2".into())),
+            (["4.2 4.0", "4.0"], "4.2", AtMost("4.0".into())),
+            (["4.2 4.0", "4.0"], "4.0", Found("4.0".into())),
+            (["4.2 3", "4.0 3"], "4.0", AtMost("3".into())),
+            (["", "4.1"], "4.2", Found("4.1".into())),
+            (["", ""], "4.2", Unmounted),
+        ] {
+            let trials = kernels.map(|versions| on_kernel(versions, highest));
+            assert_eq!(CommonVersion::of(&trials), expected, "{kernels:?} from {highest}");
+        }
+    }
 
     #[test]
     fn the_highest_version_of_a_nas_is_taken() {
@@ -261,7 +354,11 @@ mod tests {
                 "on the NAS, allow 10.0.0.1 in the NFS permissions of /m",
             ),
             ("", &[OLD; 4], "switch on NFS 4 or 3"),
+            ("", &[EINVAL, EINVAL, OLD, EINVAL], "switch on NFS 4 or 3"),
+            ("", &[EINVAL, EINVAL, denied, OLD], "on the NAS, allow 10.0.0.1"),
+            ("", &[EINVAL; 4], "or another option; check the `options`"),
             ("vers=4.2", &[OLD], "remove `vers=`"),
+            ("vers=4.2", &[EINVAL], "write `vers=4.0`"),
             ("", &["No route to host"], "No route to host; check that nas is on"),
         ] {
             let said = tried(options, answers).unwrap_err();

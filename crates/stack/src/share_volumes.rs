@@ -57,17 +57,17 @@ fn running_version(volume: &Volume, swarm: &SwarmSnapshot) -> Option<String> {
     })
 }
 
-/// The shares whose servers must be asked for their versions, each with a service that uses it.
+/// The shares whose servers must be asked for their versions, each with the services that use it.
 pub fn without_version<'s, 'i>(
     stack: &'s Stack,
     swarm: &SwarmSnapshot,
     inventory: &'i Inventory,
-) -> Vec<(&'i Share, &'s Spec)> {
+) -> Vec<(&'i Share, Vec<&'s Spec>)> {
     let mut open = BTreeMap::new();
     for spec in stack.services.iter().map(|service| service.spec()) {
         for (_, volume, share) in on_shares(spec, inventory) {
             if negotiates(share) && running_version(&volume, swarm).is_none() {
-                open.insert(&share.name, (share, spec));
+                open.entry(&share.name).or_insert((share, Vec::new())).1.push(spec);
             }
         }
     }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use skep_agent::host::Fault;
 use skep_exec::fleet::HostSession;
-use skep_inventory::model::{Inventory, NodeName, Share};
+use skep_inventory::model::{NodeName, Share};
 use skep_plan::cluster::{Finding, Host, Severity};
 use skep_plan::plan::Plan;
-use skep_stack::share_trial::{Obstacle, Trial, missing_on};
+use skep_stack::share_trial::{CommonVersion, Trial, VERSIONS, missing_on};
 use skep_stack::share_volumes::Versions;
 use skep_stack::trial::{self, Volume, VolumeTrouble};
 
@@ -28,13 +28,8 @@ pub(crate) async fn try_volumes(
     Ok(trial::faults(volumes, &String::from_utf8_lossy(&printed)))
 }
 
-/// Tries shares on a node, all at once. A NAS gets one round for each version until it takes one.
-pub(crate) async fn on_node<'i>(
-    session: &HostSession,
-    shares: &[&'i Share],
-    inventory: &Inventory,
-) -> Result<Vec<Trial<'i>>, Fault> {
-    let mut trials = Vec::from_iter(shares.iter().map(|share| Trial::of(share, inventory)));
+/// Runs trials on a node, all at once. A NAS gets one round for each version until it takes one.
+async fn on_node<'i>(session: &HostSession, mut trials: Vec<Trial<'i>>) -> Result<Vec<Trial<'i>>, Fault> {
     loop {
         let attempts = BTreeSet::from_iter(trials.iter().filter_map(Trial::next_attempt).cloned());
         if attempts.is_empty() {
@@ -61,8 +56,11 @@ pub(crate) async fn of_missing_shares(
             missing_on(&view, plan, node, host).into_iter().filter(|share| is_due(node, host, share)),
         )
     };
-    let try_all =
-        async |session: &HostSession| on_node(session, &due_on(session.node()), view.inventory).await;
+    let try_all = async |session: &HostSession| {
+        let trials =
+            due_on(session.node()).into_iter().map(|share| Trial::of(share, view.inventory)).collect();
+        on_node(session, trials).await
+    };
     let mut findings = Vec::new();
     for (node, trials) in connections.on_nodes(|node| !due_on(node).is_empty(), try_all).await {
         for trial in connections.note(&node, "the shares", trials).unwrap_or_default() {
@@ -73,28 +71,39 @@ pub(crate) async fn of_missing_shares(
     findings
 }
 
-/// The highest version of NFS that the server of a share gives to the first of these nodes that it lets in.
+/// Adds the highest version of NFS with which all nodes of a group can mount a share. The next group is asked only if the server
+/// lets no node of this one in. The trial of the volume itself reports the nodes that fail here.
 pub(crate) async fn add_version(
     connections: Connections<'_>,
     share: &Share,
-    nodes: &[NodeName],
+    groups: &[Vec<NodeName>],
     versions: &mut Versions,
 ) {
-    let inventory = connections.run.inventory;
-    for node in nodes.iter().filter(|node| connections.has_login(node)) {
-        if versions.contains_key(&share.name) {
-            return;
-        }
-        let try_it = async |session: &HostSession| on_node(session, &[share], inventory).await;
-        let answers = connections.on_nodes(|name| name == node, try_it).await;
-        // The trial of the volume itself reports a node that fails here.
-        let Some(trial) = answers.into_iter().filter_map(|(_, trials)| trials.ok()).flatten().next() else {
-            continue;
-        };
-        match trial.result {
-            Ok(version) => _ = versions.insert(share.name.clone(), version),
-            Err(Obstacle::Other(_)) => return,
-            Err(_) => {}
+    for nodes in groups {
+        let mut highest = VERSIONS[0].to_owned();
+        while !versions.contains_key(&share.name) {
+            match compare_nodes(connections, share, nodes, &highest).await {
+                CommonVersion::Found(version) => _ = versions.insert(share.name.clone(), version),
+                CommonVersion::AtMost(version) => highest = version,
+                CommonVersion::Unmounted => break,
+                CommonVersion::Unreachable => return,
+            }
         }
     }
+}
+
+async fn compare_nodes(
+    connections: Connections<'_>,
+    share: &Share,
+    nodes: &[NodeName],
+    highest: &str,
+) -> CommonVersion {
+    let inventory = connections.run.inventory;
+    let try_it = async |session: &HostSession| {
+        on_node(session, vec![Trial::of(share, inventory).at_most(highest)]).await
+    };
+    let answers =
+        connections.on_nodes(|node| nodes.contains(node) && connections.has_login(node), try_it).await;
+    let trials = Vec::from_iter(answers.into_iter().filter_map(|(_, trials)| trials.ok()).flatten());
+    CommonVersion::of(&trials)
 }

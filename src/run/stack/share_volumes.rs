@@ -33,20 +33,23 @@ const SILENCE: Duration = Duration::from_secs(10);
 pub(super) async fn fit(connections: Connections<'_>, stack: &mut Stack, swarm: &SwarmSnapshot) {
     let inventory = connections.run.inventory;
     let mut versions = Versions::new();
-    for (share, spec) in share_volumes::without_version(stack, swarm, inventory) {
-        share_trials::add_version(connections, share, &nodes_for(connections, spec, swarm), &mut versions)
-            .await;
+    for (share, specs) in share_volumes::without_version(stack, swarm, inventory) {
+        let groups = groups_for(connections, &specs, swarm);
+        share_trials::add_version(connections, share, &groups, &mut versions).await;
     }
     share_volumes::fit(stack, swarm, inventory, &versions);
 }
 
-/// The members that skep can log in to, beginning with those on which a service may run.
-fn nodes_for(connections: Connections<'_>, spec: &Spec, swarm: &SwarmSnapshot) -> Vec<NodeName> {
-    let own = eligible(spec, &swarm.members);
+/// The members that skep can log in to: those on which one of these services may run, and the others.
+fn groups_for(connections: Connections<'_>, specs: &[&Spec], swarm: &SwarmSnapshot) -> [Vec<NodeName>; 2] {
+    let own = Vec::from_iter(specs.iter().flat_map(|spec| eligible(spec, &swarm.members)));
     let mut members = Vec::from_iter(swarm.members.iter().filter(|member| !member.is_down()));
-    members.sort_by_key(|member| (!own.contains(member), member.name()));
-    let names = members.iter().filter_map(|member| member.inventory_name()).map(NodeName::from);
-    names.filter(|node| connections.has_login(node)).collect()
+    members.sort_by_key(|member| member.name());
+    let (own, others): (Vec<_>, Vec<_>) = members.into_iter().partition(|member| own.contains(member));
+    [own, others].map(|members| {
+        let names = members.iter().filter_map(|member| member.inventory_name()).map(NodeName::from);
+        names.filter(|node| connections.has_login(node)).collect()
+    })
 }
 
 /// Gives the empty volumes of these changes the files of their images.
@@ -58,7 +61,8 @@ pub(super) async fn copy_for_services(
 ) -> Result<(), Failure> {
     for work in changes {
         for first in share_volumes::first_copies(written, work, connections.run.inventory) {
-            copy(connections, &first, &nodes_for(connections, &work.spec, swarm), logins).await?;
+            let nodes = groups_for(connections, &[&work.spec], swarm).concat();
+            copy(connections, &first, &nodes, logins).await?;
         }
     }
     Ok(())

@@ -139,7 +139,7 @@ impl<'a> Planner<'a> {
         let Target { connections, node, .. } = self.target;
         let mut versions = Default::default();
         for share in share_volumes::without_version(document, earlier, self.inventory) {
-            share_trials::add_version(connections, share, std::slice::from_ref(node), &mut versions).await;
+            share_trials::add_version(connections, share, &[vec![node.clone()]], &mut versions).await;
         }
         share_volumes::set_versions(document, earlier, self.inventory, &versions);
     }
