@@ -14,7 +14,8 @@ pub(crate) const FAULTS: Check = Check {
     explanation: "Some releases have faults that are hard to trace back to them. Docker 29.4.2 breaks the \
         network of 32-bit programs. Docker 29.6.0 to 29.6.2 reject a task if the registry refuses its login, although \
         the node has the image. Docker 29.0.0 to 29.7.2 may lose the names of services after a short \
-        disconnection. These are warnings. With Docker's containerd.io from 2.1.5 on, or a distribution's \
+        disconnection. With Docker 29.8 and 29.9 behind ufw, a task cannot reach a published port on its own node. \
+        These are warnings. With Docker's containerd.io from 2.1.5 on, or a distribution's \
         containerd 2, a container may open only 1,024 files unless it asks for more: a note, if `default-ulimits` \
         sets no other limit. The check asks the engine for its version, and reads dpkg's records.",
     examine: |case| case.each(judge),

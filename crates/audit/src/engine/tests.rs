@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use skep_agent::facts::engine::Running;
 use skep_agent::facts::engine::Settings;
 use skep_agent::facts::inspection::engine::{DataDirectory, Line};
+use skep_agent::facts::inspection::network::{Filter, FilterKind};
 use skep_agent::facts::{Engine, SwarmState};
 use skep_agent::host::Fault;
 use skep_agent::resource::unit;
@@ -126,6 +127,12 @@ fn releases_with_known_faults() {
     assert_eq!(said("28.5.2"), "");
     assert!(said("29.4.2").contains("32-bit") && !said("29.4.3").contains("32-bit"));
     assert!(said("29.7.2").contains("names of services"));
+    assert_eq!(said("29.9.3"), "");
+    let ufw = Filter { kind: FilterKind::Ufw, place: "/etc/ufw/ufw.conf".to_owned() };
+    let behind_ufw = healthy()
+        .facts("n1", |facts| facts.engine = engine("29.9.3"))
+        .inspection("n1", |inspection| inspection.network.filters = vec![ufw]);
+    assert!(behind_ufw.said(&FAULTS).join("\n").contains("published ports of their own node"));
     assert!(said("29.6.2").contains("rejects a task") && !said("29.7.0").contains("rejects a task"));
     for (name, version, notes) in [
         ("containerd.io", "1.7.28-1", 0),

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::facts::inspection::network::FilterKind;
 use skep_agent::resource::packages::version::is_older;
 use skep_base::words::list;
 
@@ -14,7 +15,7 @@ use crate::rules::distribution::DOCKER_ENGINE;
 pub(crate) type Release = (u32, u32, u32);
 
 /// The newest release that this file knows.
-pub(crate) const NEWEST: Release = (29, 9, 0);
+pub(crate) const NEWEST: Release = (29, 10, 2);
 
 /// What a swarm has that a release may break.
 #[derive(Debug, Clone, Copy, Default)]
@@ -83,18 +84,34 @@ pub fn faults(release: Release, host: Option<&Host>) -> impl Iterator<Item = (&'
             "rejects a task if the registry refuses its login, although the node has the image",
             fixed_in("29.7.0", host),
         ),
+        // 29.8.0 has this fix, but also the fault behind ufw.
         (
             (29, 0, 0)..=(29, 7, 2),
             "may lose the names of services after a short disconnection of a node (moby issue 53141)",
             format!(
                 "`docker service update --force SERVICE` brings a name back. {}",
-                fixed_in("29.8.0", host)
+                fixed_in("29.10.0", host)
             ),
         ),
     ];
+    // moby pull request 54006.
+    let behind_ufw = may_have_ufw(host).then(|| {
+        (
+            (29, 8, 0)..=(29, 9, u32::MAX),
+            "keeps tasks from the published ports of their own node if that node has ufw",
+            fixed_in("29.10.0", host),
+        )
+    });
     all.into_iter()
+        .chain(behind_ufw)
         .filter(move |(releases, ..)| releases.contains(&release))
         .map(|(_, fault, help)| (fault, help))
+}
+
+/// Only an audit reads the packet filters of a host.
+fn may_have_ufw(host: Option<&Host>) -> bool {
+    let inspection = host.and_then(|host| host.facts.inspection.as_ref());
+    inspection.is_none_or(|it| it.network.filters.iter().any(|filter| filter.kind == FilterKind::Ufw))
 }
 
 /// The advice that gives these hosts a version. A distribution offers only one.
@@ -157,11 +174,17 @@ mod tests {
 
     #[test]
     fn advice_names_the_first_fix_and_holds_no_version() {
-        for (release, first) in [((29, 4, 2), "29.4.3"), ((29, 6, 1), "29.7.0"), ((29, 7, 2), "29.8.0")] {
+        for (release, first) in [
+            ((29, 4, 2), "29.4.3"),
+            ((29, 6, 1), "29.7.0"),
+            ((29, 7, 2), "29.10.0"),
+            ((29, 8, 0), "29.10.0"),
+            ((29, 9, 3), "29.10.0"),
+        ] {
             let (_, help) = faults(release, None).next().unwrap();
             assert!(help.contains(&format!("{first} and newer")) && !help.contains("version:"), "{help}");
         }
-        assert_eq!(faults((29, 8, 0), None).chain(faults(NEWEST, None)).count(), 0);
+        assert_eq!(faults((29, 10, 0), None).chain(faults(NEWEST, None)).count(), 0);
     }
 
     #[test]
