@@ -7,7 +7,8 @@ use skep_docker::GatewayBridge;
 
 use super::inspection::network::{Route, read_ipv6_defaults};
 use super::read::{names_in, value};
-use crate::host::Host;
+use crate::host::{Host, text};
+use crate::resource::daemon;
 use crate::resource::iptables::Backend;
 
 /// What an engine can break on the interfaces of its host.
@@ -24,7 +25,7 @@ pub struct Links {
     pub advertised_to: Vec<String>,
     /// The VXLAN interfaces that do not share their port with those of overlay networks, each with that port.
     pub exclusive_vxlans: Vec<(String, u16)>,
-    /// The backend of iptables that drops all that containers send, while an engine writes to the other one.
+    /// The backend of iptables that drops all that containers send, while an engine writes its rules elsewhere.
     pub dropping_backend: Option<Backend>,
 }
 
@@ -123,12 +124,28 @@ fn exclusive_vxlan(line: &str) -> Option<(String, u16)> {
     words.iter().any(|word| OTHER_WAYS.contains(word)).then_some((name, port))
 }
 
-/// Runs no program unless the tables of `iptables-legacy` exist. Without them, only one backend has rules.
 fn dropping_backend(host: &Host) -> Option<Backend> {
-    value(host, "/proc/net/ip_tables_names").lines().find(|table| *table == "filter")?;
-    let version = host.run_within(Duration::from_secs(5), "iptables", &["--version"]).ok()?.stdout;
-    let unused = if version.contains("nf_tables") { Backend::Legacy } else { Backend::Nft };
-    drops(&rules(host, unused.name())?, GatewayBridge::NAME).then_some(unused)
+    let drops_containers = |backend: &Backend| {
+        rules(host, backend.name()).is_some_and(|rules| drops(&rules, GatewayBridge::NAME))
+    };
+    unused_backends(host).into_iter().find(drops_containers)
+}
+
+/// The backends that may have rules, but none of the engine. Runs no program unless the tables of `iptables-legacy` exist.
+fn unused_backends(host: &Host) -> Vec<Backend> {
+    let has_legacy = value(host, "/proc/net/ip_tables_names").lines().any(|table| table == "filter");
+    let options = serde_json::from_str(&text(host, daemon::FILE)).unwrap_or_default();
+    if daemon::swarm::has_nftables(&options) {
+        return [Backend::Nft].into_iter().chain(has_legacy.then_some(Backend::Legacy)).collect();
+    }
+    if !has_legacy {
+        return Vec::new();
+    }
+    match host.run_within(Duration::from_secs(5), "iptables", &["--version"]) {
+        Ok(version) if version.stdout.contains("nf_tables") => vec![Backend::Legacy],
+        Ok(_) => vec![Backend::Nft],
+        Err(_) => Vec::new(),
+    }
 }
 
 fn rules(host: &Host, program: &str) -> Option<String> {
@@ -161,7 +178,7 @@ fn drops(rules: &str, bridge: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::tests::host;
+    use crate::host::tests::{host, program};
 
     #[test]
     fn a_policy_drops_unless_a_rule_accepts_the_bridge() {
@@ -180,6 +197,16 @@ mod tests {
             ("-A FORWARD -s 10.192.0.0/16 -j ACCEPT", false),
         ] {
             assert_eq!(drops(&format!("-P FORWARD DROP\n{rule}\n"), "br0"), is_dropped, "{rule}");
+        }
+    }
+
+    #[test]
+    fn an_engine_with_nftables_does_not_open_the_chain_of_iptables() {
+        for (options, dropping) in [("{}", None), (r#"{"firewall-backend": "nftables"}"#, Some(Backend::Nft))]
+        {
+            let (_root, host) = host(&[(daemon::FILE, options)]);
+            program(&host, "iptables-nft", "echo -P FORWARD DROP");
+            assert_eq!(dropping_backend(&host), dropping, "{options}");
         }
     }
 

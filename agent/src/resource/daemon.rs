@@ -231,18 +231,20 @@ fn unreadable(error: &serde_json::Error) -> Problem {
     }
 }
 
-/// Fails if a swarm refuses one of the options, no matter where it is set.
+/// Fails for `live-restore`, which a swarm refuses from each engine, no matter where it is set.
 fn check(result: &Map<String, Value>, asked: &Map<String, Value>) -> Result<(), Problem> {
-    let Some(swarm::Refused { name, instead }) = swarm::refused(result) else { return Ok(()) };
-    let value = &result[name];
-    let place = if asked.contains_key(name) { "`engine.options` in the inventory" } else { FILE };
-    let help = if name == live_restore::OPTION && !asked.contains_key(name) {
-        format!("{END_LIVE_RESTORE}; a restart by hand may leave containers stopped")
+    let name = live_restore::OPTION;
+    if result.get(name) != Some(&Value::Bool(true)) {
+        return Ok(());
+    }
+    let (place, help) = if asked.contains_key(name) {
+        let place = "`engine.options` in the inventory";
+        (place, format!("remove `{name}` from {place}"))
     } else {
-        format!("remove `{name}` from {place}{instead}")
+        (FILE, format!("{END_LIVE_RESTORE}; a restart by hand may leave containers stopped"))
     };
     Err(Problem {
-        message: format!("a swarm does not work with `{name}: {value}`, which is set by {place}"),
+        message: format!("a swarm does not work with `{name}: true`, which is set by {place}"),
         help,
     })
 }

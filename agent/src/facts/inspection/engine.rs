@@ -34,7 +34,7 @@ pub struct Engine {
     pub group: Option<Vec<String>>,
     /// Whether containerd runs.
     pub containerd: bool,
-    /// Whether the engine runs, but the packet filter lacks its chain for published ports.
+    /// Whether the engine runs, but the packet filter lacks its rules for published ports.
     pub rules_missing: bool,
     /// The certificate of its node in the swarm, as PEM. None if it is in no swarm.
     pub certificate: Option<Pem>,
@@ -143,9 +143,16 @@ pub(in crate::facts) fn flags(words: &[String]) -> Vec<String> {
 
 /// Asks only while the engine runs, because the question may load modules of the kernel.
 fn rules_missing(host: &Host) -> bool {
-    let rules = || host.run("iptables", &["-w", "2", "-t", "nat", "-S"]);
-    processes::find(host).is_some()
-        && rules().is_ok_and(|rules| !rules.stdout.lines().any(|line| line == "-N DOCKER"))
+    processes::find(host).is_some() && lacks_rules(host)
+}
+
+fn lacks_rules(host: &Host) -> bool {
+    let lacks_chain = host
+        .run("iptables", &["-w", "2", "-t", "nat", "-S"])
+        .is_ok_and(|rules| !rules.stdout.lines().any(|line| line == "-N DOCKER"));
+    // An engine with `firewall-backend: nftables` has a table instead.
+    lacks_chain
+        && !host.run("nft", &["list", "table", "ip", "docker-bridges"]).is_ok_and(|table| table.success())
 }
 
 /// The users in the group `docker`, as in group(5).

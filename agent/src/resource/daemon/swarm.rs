@@ -1,33 +1,14 @@
-//! The engine's options that a swarm refuses (moby, `IsSwarmCompatible` in `daemon/config/config_linux.go`).
+//! The engine's options that a swarm accepts only from newer engines (moby, `IsSwarmCompatible` in `daemon/config/config_linux.go`).
 
 use serde_json::{Map, Value};
 
-use super::live_restore;
-
-/// The feature that lets engines with the nftables backend into a swarm.
+/// The feature that lets engines before 29.10 with the nftables backend into a swarm.
 const FEATURE: &str = "swarm-nftables";
 
 /// The first engine that knows [`FEATURE`].
 pub const FEATURE_SINCE: &str = "29.6";
 
-/// An option that a swarm refuses.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Refused {
-    pub(crate) name: &'static str,
-    /// What to do instead of removing the option, as the end of a sentence. Empty if there is nothing else.
-    pub(crate) instead: &'static str,
-}
-
-/// The first option that a swarm refuses.
-pub(crate) fn refused(options: &Map<String, Value>) -> Option<Refused> {
-    if options.get(live_restore::OPTION) == Some(&Value::Bool(true)) {
-        return Some(Refused { name: live_restore::OPTION, instead: "" });
-    }
-    let instead = ", or add `\"features\": {\"swarm-nftables\": true}` if the engine is 29.6 or newer";
-    refuses_nftables(options).then_some(Refused { name: "firewall-backend", instead })
-}
-
-/// Whether these options choose the nftables backend, but not the feature that a swarm needs for it.
+/// Whether these options choose the nftables backend, but not the feature that engines before 29.10 need for it in a swarm.
 pub fn refuses_nftables(options: &Map<String, Value>) -> bool {
     has_nftables(options) && !has_feature(options)
 }
@@ -38,7 +19,7 @@ pub fn needs_feature(options: &Map<String, Value>) -> bool {
 }
 
 /// Whether the engine writes its rules with nftables. With `iptables: false` it writes none, and may have any backend.
-fn has_nftables(options: &Map<String, Value>) -> bool {
+pub(crate) fn has_nftables(options: &Map<String, Value>) -> bool {
     options.get("firewall-backend").is_some_and(|backend| backend == "nftables")
         && options.get("iptables") != Some(&Value::Bool(false))
 }
@@ -53,23 +34,17 @@ mod tests {
 
     #[test]
     fn options_of_a_swarm() {
-        for (text, name, needs) in [
-            ("{}", None, false),
-            (r#"{"live-restore": true}"#, Some("live-restore"), false),
-            (r#"{"live-restore": false, "firewall-backend": "iptables"}"#, None, false),
-            (r#"{"firewall-backend": "nftables"}"#, Some("firewall-backend"), false),
-            (
-                r#"{"firewall-backend": "nftables", "features": {"swarm-nftables": false}}"#,
-                Some("firewall-backend"),
-                false,
-            ),
-            (r#"{"firewall-backend": "nftables", "features": {"swarm-nftables": true}}"#, None, true),
-            (r#"{"firewall-backend": "nftables", "iptables": false}"#, None, false),
-            (r#"{"live-restore": true, "features": {"swarm-nftables": true}}"#, Some("live-restore"), false),
+        for (text, refuses, needs) in [
+            ("{}", false, false),
+            (r#"{"firewall-backend": "iptables"}"#, false, false),
+            (r#"{"firewall-backend": "nftables"}"#, true, false),
+            (r#"{"firewall-backend": "nftables", "features": {"swarm-nftables": false}}"#, true, false),
+            (r#"{"firewall-backend": "nftables", "features": {"swarm-nftables": true}}"#, false, true),
+            (r#"{"firewall-backend": "nftables", "iptables": false}"#, false, false),
+            (r#"{"features": {"swarm-nftables": true}}"#, false, false),
         ] {
             let options = serde_json::from_str(text).unwrap();
-            assert_eq!(refused(&options).map(|refused| refused.name), name, "{text}");
-            assert_eq!(needs_feature(&options), needs, "{text}");
+            assert_eq!((refuses_nftables(&options), needs_feature(&options)), (refuses, needs), "{text}");
         }
     }
 }

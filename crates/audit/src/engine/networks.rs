@@ -7,7 +7,7 @@ use ipnet::IpNet;
 use serde_json::Value;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::advertise;
-use skep_plan::rules::engine_options::Options;
+use skep_plan::rules::engine_options::{Options, has_nftables};
 use skep_plan::rules::pools;
 
 use super::{flag, options, removal, source_of};
@@ -111,12 +111,15 @@ fn firewall(subject: &InspectedHost<'_>) -> Finding {
             return seen(Finding::warning(lost), name).remedy(remedy);
         }
     }
-    let uses_iptables = options.get("firewall-backend").is_none_or(|backend| backend == "iptables");
-    if subject.inspection.engine.rules_missing && uses_iptables && subject.host.engine().is_some() {
+    if subject.inspection.engine.rules_missing && subject.host.engine().is_some() {
         let gone = "the engine's rules are gone from the packet filter: containers have no network";
         let keep = "remove `flush ruleset` from /etc/nftables.conf, and use \
             `systemctl reload nftables`, not `restart`";
-        let finding = Finding::error(gone).seen("iptables -t nat -S", "no chain DOCKER");
+        let finding = if has_nftables(&options) {
+            Finding::error(gone).seen("nft list tables", "no table docker-bridges")
+        } else {
+            Finding::error(gone).seen("iptables -t nat -S", "no chain DOCKER")
+        };
         return finding.remedy(super::restart(subject)).remedy(keep);
     }
     match off("userland-proxy") {

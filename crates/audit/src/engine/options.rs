@@ -3,14 +3,16 @@
 use std::path::Path;
 
 use skep_agent::mask::masked;
-use skep_agent::resource::daemon::{Change, Daemon, Desired, Observed, swarm};
+use skep_agent::resource::daemon::{Change, Daemon, Desired, Observed};
 use skep_agent::resource::{self, Key, Kind};
 use skep_base::words::typed_word;
 use skep_docker::END_LIVE_RESTORE;
+use skep_plan::plan::next_engine::present_release;
+use skep_plan::plan::upgrade::known::needed_for_nftables;
 use skep_plan::rules::engine_options::{self, Options};
 use skep_plan::rules::joined_or;
 
-use super::{FILE, INFO, UNIT, WHERE, configured_in, flag, is_installed, removal, restart};
+use super::{FILE, INFO, UNIT, WHERE, configured_in, flag, is_installed, removal, restart, source_of};
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const OPTIONS: Check = Check {
@@ -22,7 +24,7 @@ pub(crate) const OPTIONS: Check = Check {
         option that no engine knows is a warning, because dockerd refuses to start with it. It is also a \
         warning if `data-root` is not where the running engine has its data. `live-restore` is an error, \
         because a swarm refuses it (moby, daemon/config/config_linux.go). `firewall-backend: nftables` is an \
-        error, too, without `iptables: false` or the feature `swarm-nftables` of engines since 29.6. An \
+        error, too, before engine 29.10, unless an engine since 29.6 has the feature `swarm-nftables`. An \
         option that is both in the file and a flag of the engine is an error, because dockerd does not start \
         then. It is a warning if the file lacks an option of `engine.options`, or if it was changed after \
         the engine started: the engine does not use these options yet. The check reads the file, its age, \
@@ -43,7 +45,8 @@ fn options(subject: &InspectedHost<'_>) -> Option<Finding> {
         Err(problem) => return Some(Finding::refused(problem).seen(FILE, excerpt(observed))),
     };
     let there = &engine_options::in_file(subject.host);
-    let finding = refused_by_swarm(subject)
+    let finding = runs_with_live_restore(subject)
+        .or_else(|| too_old_for_nftables(subject))
         .or_else(|| set_twice(subject))
         .or_else(|| unknown(there))
         .or_else(|| moved_data(subject, there))
@@ -93,22 +96,23 @@ fn moved_data(subject: &InspectedHost<'_>, options: &Options) -> Option<Finding>
     })
 }
 
-/// An option that a swarm refuses and that the running engine has: by a flag, or because the file was changed later.
-fn refused_by_swarm(subject: &InspectedHost<'_>) -> Option<Finding> {
-    if subject.host.engine().is_some_and(|running| running.live_restore) {
-        let finding = Finding::error("the engine runs with live-restore, which a swarm refuses")
-            .seen(INFO, "LiveRestoreEnabled true");
-        return Some(match flag(subject, "live-restore") {
-            Some(_) => finding.remedy(removal(subject, "live-restore")),
-            None => finding.remedy(format!("on {}, {END_LIVE_RESTORE}", subject.node.name)),
-        });
-    }
-    let nftables = flag(subject, "firewall-backend")?;
-    swarm::refuses_nftables(&super::options(subject)).then(|| {
-        Finding::error("the engine is started with the nftables firewall backend, which a swarm refuses")
-            .seen(UNIT, nftables)
-            .remedy(removal(subject, "firewall-backend"))
+/// The running engine may have the option by a flag, or because the file was changed later.
+fn runs_with_live_restore(subject: &InspectedHost<'_>) -> Option<Finding> {
+    subject.host.engine().filter(|running| running.live_restore)?;
+    let finding = Finding::error("the engine runs with live-restore, which a swarm refuses")
+        .seen(INFO, "LiveRestoreEnabled true");
+    Some(match flag(subject, "live-restore") {
+        Some(_) => finding.remedy(removal(subject, "live-restore")),
+        None => finding.remedy(format!("on {}, {END_LIVE_RESTORE}", subject.node.name)),
     })
+}
+
+fn too_old_for_nftables(subject: &InspectedHost<'_>) -> Option<Finding> {
+    const OPTION: &str = "firewall-backend";
+    let first = needed_for_nftables(&super::options(subject), present_release(subject.host)?)?;
+    let message = format!("`{OPTION}: nftables` works in a swarm only with engine {first} or newer");
+    let setting = flag(subject, OPTION).unwrap_or("firewall-backend: nftables");
+    Some(Finding::error(message).seen(source_of(subject, OPTION), setting).remedy(removal(subject, OPTION)))
 }
 
 /// An option that is both in the file and a flag, or will be after `skep up`. `hosts` is a check of its own.

@@ -1,5 +1,6 @@
 //! Parameters of the running kernel.
 
+use skep_plan::rules::engine_options::{self, has_nftables};
 use skep_plan::rules::on_host;
 
 use super::target::Target;
@@ -43,6 +44,9 @@ fn forwarding(subject: &InspectedHost<'_>) -> Finding {
         (None, _) => Finding::unknown("cannot tell whether packets are forwarded"),
         (Some("0"), _) if runs => Finding::warning("packets are not forwarded, so containers are cut off")
             .remedy("`skep up`, or on the host, until its next boot: `sysctl -w net.ipv4.ip_forward=1`"),
+        (Some("0"), _) if has_nftables(&engine_options::all(subject.inventory, subject.host)) => {
+            Finding::note("packets are not forwarded yet; `skep up` switches forwarding on")
+        }
         (Some("0"), _) => Finding::note("packets are not forwarded yet; the engine switches forwarding on"),
         (_, Some("0")) => Finding::warning("packets between containers on the same bridge bypass iptables")
             .remedy(

@@ -17,8 +17,9 @@ pub(crate) const IP_FORWARDING: Check = Check {
         last, and in that of systemd, which reads it only if /etc/sysctl.d has a link to it. Debian 13 has \
         no such link. It is a warning if the last line about forwarding switches it off in either order. \
         It is also a warning if the chain `FORWARD` drops the packets on a bridge that is not Docker's. \
-        It is an error if the unused backend of iptables drops those of containers. It is a note if a file switches \
-        forwarding on for an engine older than 28, because that engine then lets neighbours reach ports that are not published.",
+        It is an error if a backend of iptables that the engine does not use drops those of containers. It is a \
+        note if a file switches forwarding on for an engine older than 28, because that engine then lets neighbours \
+        reach ports that are not published.",
     examine: |case| case.each(findings),
 };
 

@@ -1,7 +1,6 @@
 //! Section `engine`.
 
 use serde_json::{Map, Value};
-use skep_agent::resource::daemon::swarm;
 
 use super::{Checker, is_word};
 use crate::located_value::{Spot, value};
@@ -22,7 +21,7 @@ impl Checker<'_> {
         let options = engine.options.iter().map(|(key, value)| (key.value.clone(), value.value.clone()));
         let mut options: Map<String, Value> = options.collect();
         for (key, value) in engine.options.iter() {
-            self.engine_option(key, value, &options);
+            self.engine_option(key, value);
         }
         options.extend(self.registry_mirrors());
         let source = engine.source.unwrap_or(EngineSource::Distro);
@@ -41,7 +40,7 @@ impl Checker<'_> {
     }
 
     /// Refuses options that dockerd itself would refuse, or that stop a swarm from working.
-    fn engine_option(&mut self, key: &Spot<String>, value: &Spot<Value>, options: &Map<String, Value>) {
+    fn engine_option(&mut self, key: &Spot<String>, value: &Spot<Value>) {
         if holds_a_login(&value.value) {
             let message = format!("`{}` has a password that every user of a node can read", key.value);
             self.warn(
@@ -55,11 +54,6 @@ impl Checker<'_> {
             "live-restore" if is_true => {
                 let message = "Swarm cannot run with `live-restore`";
                 self.error(key, message, "remove it; a swarm restarts services on other nodes instead");
-            }
-            "firewall-backend" if swarm::refuses_nftables(options) => {
-                let message = "Swarm cannot run with the nftables firewall backend";
-                let help = "remove it; or, with engine 29.6 or newer, add `features: {swarm-nftables: true}`";
-                self.error(value, message, help);
             }
             "hosts" => {
                 let message = "with `hosts`, the engine does not start: its systemd unit already has `-H`";

@@ -52,6 +52,13 @@ fn each_mistake_is_shown_where_it_stands() {
     }
 }
 
+/// Only a plan knows whether the engines are new enough.
+#[test]
+fn the_nftables_backend_is_no_mistake() {
+    let text = "nodes: {n1: {address: 192.168.2.1, role: manager}}\nengine: {options: {firewall-backend: nftables}}\n";
+    assert!(read_as_me("c.yml", text).is_ok());
+}
+
 #[test]
 fn a_missing_file_says_how_to_make_one() {
     let error = load(Path::new("/nonexistent/cluster.yml")).expect_err("missing");

@@ -41,8 +41,6 @@ pub(super) struct Traits {
     data: Option<PathBuf>,
     /// Whether it is a member of a swarm.
     in_swarm: bool,
-    /// Whether it has bridges that are not Docker's.
-    has_bridges: bool,
     /// Whether skep has to switch forwarding on, and cannot leave that to the engine.
     needs_forwarding: bool,
     /// Whether the running kernel has AppArmor. The engine then needs `apparmor_parser`.
@@ -80,8 +78,7 @@ impl Traits {
             engine_present: facts.engine.is_installed(),
             data: facts.swarm_files.root.clone().filter(|_| facts.engine.is_installed()),
             in_swarm: !facts.swarm_files.certificate.is_empty(),
-            has_bridges: forwarding::has_bridges(host),
-            needs_forwarding: forwarding::is_needed(host),
+            needs_forwarding: forwarding::is_needed(inventory, host),
             apparmor: facts.kernel.apparmor,
             nfs: missing_nfs(inventory, node, facts).is_empty(),
             exports: host.exports().cloned(),
@@ -205,8 +202,7 @@ fn want(
     let mut wanted = Vec::from_iter(fetching.map(phase(PhaseName::Packages)));
     // A package starts its engine at once; see `forwarding`.
     let mut forwarding = traits.needs_forwarding.then(forwarding::of_ipv4);
-    let is_forwarding_early = traits.has_bridges && !traits.engine_present;
-    wanted.extend(forwarding.take_if(|_| is_forwarding_early).map(phase(PhaseName::Packages)));
+    wanted.extend(forwarding.take_if(|_| !traits.engine_present).map(phase(PhaseName::Packages)));
     let mut packages = packages(inventory, node, traits);
     // All packages are installed at once if no repository has to be set up and no package removed before the engine's.
     if !traits.engine_present

@@ -2,10 +2,13 @@
 //!
 //! An engine that has to switch forwarding on itself also lets `FORWARD` drop all other packets, which cuts off virtual machines on
 //! a bridge (docker/for-linux#949). A kernel that forwards IPv6 ignores routers, unless `accept_ra` is 2 (docker/for-linux#1373).
+//! An engine with the nftables backend never switches forwarding on, and does not start without it.
 
 use skep_agent::resource::{Change, Key, Kind, Observed, Resource, sysctl};
 use skep_inventory::model::Inventory;
 
+use super::next_engine::present_release;
+use super::upgrade::known::needed_for_nftables;
 use crate::cluster::Host;
 use crate::rules::engine_options;
 
@@ -16,20 +19,26 @@ pub(super) fn of_ipv4() -> Resource {
     Resource::Sysctl(sysctl::Desired { key: IPV4.to_owned(), value: "1".to_owned() })
 }
 
-/// Whether a host needs [`of_ipv4`]: it has bridges of its own, or something has switched forwarding off under its engine.
+/// Whether a host needs [`of_ipv4`]: it has bridges of its own, its engine has the nftables backend, or something has switched
+/// forwarding off under its engine.
 ///
 /// Other hosts leave forwarding to the engine. Before Docker 28, only its policy `DROP` keeps neighbours from ports that are
 /// not published (moby/moby#50566).
-pub(super) fn is_needed(host: &Host) -> bool {
+pub(super) fn is_needed(inventory: &Inventory, host: &Host) -> bool {
     let is_off = matches!(
         host.observed.get(&Key::Sysctl(IPV4.to_owned())),
         Some(Ok(Observed::Sysctl(now))) if now.running.as_deref() == Some("0")
     );
-    has_bridges(host) || (is_off && host.engine().is_some())
+    cannot_leave_it_to_engine(inventory, host) || (is_off && host.engine().is_some())
 }
 
-pub(super) fn has_bridges(host: &Host) -> bool {
-    !host.facts.surroundings.hardware.links.bridges.is_empty()
+fn cannot_leave_it_to_engine(inventory: &Inventory, host: &Host) -> bool {
+    let has_bridges = !host.facts.surroundings.hardware.links.bridges.is_empty();
+    let options = engine_options::configured(inventory, host);
+    // The plan does not give the nftables backend to such an engine.
+    let is_too_old =
+        present_release(host).is_some_and(|engine| needed_for_nftables(&options, engine).is_some());
+    has_bridges || (engine_options::has_nftables(&options) && !is_too_old)
 }
 
 /// The changes that must come before an engine starts with its new options.
@@ -42,7 +51,7 @@ pub(super) fn of_ipv6(inventory: &Inventory, host: &Host) -> Vec<Change> {
     let options = engine_options::configured(inventory, host);
     let will_forward = options.get("ipv6").is_some_and(|on| *on == true)
         && options.get("ip-forward").is_none_or(|on| *on == true);
-    if will_forward && links.is_ipv6_host && !links.bridges.is_empty() {
+    if will_forward && links.is_ipv6_host && cannot_leave_it_to_engine(inventory, host) {
         changes.extend(set("net.ipv6.conf.all.forwarding".to_owned(), "0", "1"));
     }
     changes

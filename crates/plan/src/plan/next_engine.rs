@@ -29,6 +29,21 @@ fn running_release(host: &Host) -> Option<Release> {
     release(&host.engine()?.version)
 }
 
+/// The release of a host's engine, running or not. None if it is not known.
+pub fn present_release(host: &Host) -> Option<Release> {
+    running_release(host)
+        .or_else(|| [DOCKER_ENGINE, ENGINE].iter().find_map(|it| release(plain(host.installed(it)?))))
+}
+
+/// The oldest release that a node runs during these steps. None if it is not known.
+pub(super) fn oldest_release(host: &Host, steps: &[&Step]) -> Option<Release> {
+    let changes = steps.iter().filter_map(|step| match &step.action {
+        Action::Change(change) => Some(change),
+        _ => None,
+    });
+    present_release(host).into_iter().chain(next_release(host, &Vec::from_iter(changes))).min()
+}
+
 /// None if it is not known.
 fn next_release(host: &Host, changes: &[&Change]) -> Option<Release> {
     let installed = changes.iter().find_map(|change| {
@@ -78,8 +93,7 @@ pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Optio
     steps().find(|step| step.node == *node)?;
     let (changes, options) = (changes(steps(), node), Value::from(engine_options::in_file(host)));
     let written = written_options(&changes);
-    let now = running_release(host)
-        .or_else(|| [DOCKER_ENGINE, ENGINE].iter().find_map(|it| release(plain(host.installed(it)?))))?;
+    let now = present_release(host)?;
     let (has, driver) = match host.engine() {
         Some(engine) => {
             steps().find(|step| step.node == *node && step.action.effect().stops_engine())?;

@@ -65,6 +65,11 @@ fn file(host: &Host) -> Option<&daemon::Observed> {
     if let Ok(Observed::Daemon(file)) = host.observed.get(&Key::Daemon(()))? { Some(file) } else { None }
 }
 
+/// Whether an engine with these options writes its rules with nftables.
+pub fn has_nftables(options: &Options) -> bool {
+    daemon::swarm::refuses_nftables(options) || daemon::swarm::needs_feature(options)
+}
+
 /// The option that a flag sets, by the flag's name: `--label` sets `labels`.
 pub(crate) fn of_flag(flag: &str) -> &str {
     let name = flag.trim_start_matches('-');

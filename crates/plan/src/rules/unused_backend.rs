@@ -1,4 +1,4 @@
-//! Rules in the backend of iptables that the engine does not use. A packet has to pass both (moby/moby#46147).
+//! Rules in a backend of iptables that the engine does not use. A packet has to pass both (moby/moby#46147).
 
 use skep_inventory::model::NodeName;
 

@@ -1,7 +1,7 @@
 //! The hosts in these tests are folders with files.
 
 use super::*;
-use crate::host::tests::host;
+use crate::host::tests::{host, program};
 
 #[test]
 fn an_empty_root_has_nothing_and_does_not_fail() {
@@ -122,4 +122,15 @@ fn what_cannot_be_read_is_told() {
     let (_root, host) = host(&[("var/lib/docker/swarm/certificates/swarm-node.crt/x", "")]);
     let pem = Engine::read(&host).certificate.expect("something is there");
     assert!(pem.text.is_err_and(|cause| cause.contains("directory")));
+}
+
+#[test]
+fn the_rules_are_in_iptables_or_in_a_table_of_nftables() {
+    for (iptables, nft, lacks) in [("echo -N DOCKER", "exit 1", false), ("", "", false), ("", "exit 1", true)]
+    {
+        let (_root, host) = host(&[]);
+        program(&host, "iptables", iptables);
+        program(&host, "nft", nft);
+        assert_eq!(lacks_rules(&host), lacks, "{iptables:?} {nft:?}");
+    }
 }

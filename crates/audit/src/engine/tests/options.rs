@@ -26,7 +26,12 @@ fn its_options() {
             ),
             (
                 file("{\"firewall-backend\": \"nftables\"}"),
-                "error n1: a swarm does not work with `firewall-backend: \"nftables\"`, which is set by /etc/docker/daemon.json",
+                "error n1: `firewall-backend: nftables` works in a swarm only with engine 29.10 or newer",
+            ),
+            (
+                file("{\"firewall-backend\": \"nftables\"}")
+                    .facts("n1", |facts| facts.engine = engine("29.10.0")),
+                "ok n1: the engine's options are good",
             ),
             (
                 runs(|engine| engine.live_restore = true),
@@ -40,7 +45,7 @@ fn its_options() {
             ),
             (
                 flagged("--firewall-backend=nftables"),
-                "error n1: the engine is started with the nftables firewall backend, which a swarm refuses",
+                "error n1: `firewall-backend: nftables` works in a swarm only with engine 29.10 or newer",
             ),
             (
                 file("{\"iptables\": false}").inspection("n1", |inspection| {
@@ -276,4 +281,11 @@ fn the_advice_to_copy_its_data_never_puts_old_files_over_new_ones() {
     files.write("/mnt/ssd/volumes/db", "new");
     files.follow(&advice);
     assert_eq!(files.read("/mnt/ssd/volumes/db"), "new");
+}
+
+#[test]
+fn an_engine_with_nftables_can_lose_its_rules_too() {
+    let flushed = file("{\"firewall-backend\": \"nftables\"}")
+        .inspection("n1", |inspection| inspection.engine.rules_missing = true);
+    assert!(flushed.said(&FIREWALL).join("\n").contains("rules are gone"));
 }

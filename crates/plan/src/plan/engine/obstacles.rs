@@ -6,16 +6,17 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use skep_agent::facts::Engine;
 use skep_agent::facts::engine::setup::{Command, OVERLAY, SNAP_DATA, UNFIT_FILE_SYSTEMS};
-use skep_agent::resource::packages::version::is_older;
 use skep_agent::resource::{Change, Problem, daemon, packages};
 use skep_inventory::model::NodeName;
 
 use super::UNIT;
+use crate::checks::engines::way_to_newest;
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::draft::Draft;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::unmounted::data;
-use crate::plan::{Action, PhaseName, Step};
+use crate::plan::upgrade::known::needed_for_nftables;
+use crate::plan::{Action, PhaseName, Step, next_engine};
 use crate::rules::{distribution, engine_options};
 
 /// Something on a host that the user has to change first.
@@ -94,7 +95,8 @@ fn obstacles(view: &ClusterView<'_>, host: &Host, steps: &[&Step]) -> Vec<Obstac
     let runtime = host.facts.surroundings.hardware.broken_runtime.as_ref().map(runtime);
     let listening = listening(&hosts(view, host), setup.command.as_ref());
     let options = setup.options_link.as_deref().filter(|_| steps.iter().any(|step| writes_options(step)));
-    let options = options.map(link).into_iter().chain(feature(host, steps)).chain(unfit_root(host, steps));
+    let options =
+        options.map(link).into_iter().chain(nftables(view, host, steps)).chain(unfit_root(host, steps));
     let options = options.map(|problem| Obstacle { stops: Stops::Options, problem });
     let twice = also_a_flag(view, host);
     let of_start = masked.chain(shim).chain(program).chain(runtime).chain(listening);
@@ -297,21 +299,23 @@ fn written_options(steps: &[&Step]) -> Option<engine_options::Options> {
     })
 }
 
-/// Reports options that work in a swarm only with newer engines.
-fn feature(host: &Host, steps: &[&Step]) -> Option<Problem> {
-    let running = host.engine()?;
-    let options = written_options(steps)?;
-    let is_old = is_older(&running.version, daemon::swarm::FEATURE_SINCE);
-    (is_old && daemon::swarm::needs_feature(&options)).then(|| Problem {
+/// Reports the nftables backend of an engine that a swarm refuses with it. New options may restart the present engine before
+/// the plan replaces it, so both must be new enough.
+fn nftables(view: &ClusterView<'_>, host: &Host, steps: &[&Step]) -> Option<Problem> {
+    const OPTION: &str = "firewall-backend";
+    let options = engine_options::configured(view.inventory, host);
+    let engine @ (major, minor, _) = next_engine::oldest_release(host, steps)?;
+    let first = needed_for_nftables(&options, engine)?;
+    let is_asked = view.inventory.engine.options.contains_key(OPTION);
+    let place = if is_asked { "`engine.options` in the inventory" } else { daemon::FILE };
+    Some(Problem {
         message: format!(
-            "`firewall-backend: nftables` works in a swarm only with engine {} or newer, and this engine is \
-             {}",
-            daemon::swarm::FEATURE_SINCE,
-            running.version
+            "`{OPTION}: nftables` works in a swarm only with engine {first} or newer, and this engine is {major}.{minor}"
         ),
-        help: "remove `firewall-backend` from `engine.options` in the inventory, or install a newer engine \
-               with `engine: {source: docker}`"
-            .to_owned(),
+        help: format!(
+            "remove `{OPTION}` from {place}; to get a newer engine first, {}",
+            way_to_newest([host])
+        ),
     })
 }
 

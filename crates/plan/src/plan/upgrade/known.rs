@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 
 use skep_agent::facts::inspection::network::FilterKind;
+use skep_agent::resource::daemon::swarm;
 use skep_agent::resource::packages::version::is_older;
 use skep_base::words::list;
 
 use crate::checks::engines::fixed_in;
 use crate::cluster::{Finding, Host};
 use crate::rules::distribution::DOCKER_ENGINE;
+use crate::rules::engine_options::{Options, has_nftables};
 
 /// Major, minor and patch version.
 pub(crate) type Release = (u32, u32, u32);
@@ -128,6 +130,12 @@ pub fn pin<'h>(version: &str, hosts: impl IntoIterator<Item = &'h Host>) -> Stri
 /// Whether a manager with this release can allocate an overlay network with an IPv6 subnet (moby issue 52469).
 pub fn allocates_ipv6((major, ..): Release) -> bool {
     major != 29
+}
+
+/// The first release that a swarm accepts with the firewall backend of these options. None if it accepts `engine`.
+pub fn needed_for_nftables(options: &Options, engine: Release) -> Option<&'static str> {
+    let first = if swarm::needs_feature(options) { swarm::FEATURE_SINCE } else { "29.10" };
+    (has_nftables(options) && Some(engine) < release(first)).then_some(first)
 }
 
 /// Whether encrypted networks carry no traffic between some of these nodes.

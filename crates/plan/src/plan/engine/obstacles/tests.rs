@@ -147,6 +147,37 @@ fn nftables_waits_for_an_engine_that_a_swarm_takes_with_it() {
 }
 
 #[test]
+fn nftables_needs_no_feature_from_29_10_on() {
+    for (version, refused) in [("29.9.3", true), ("29.10.0", false), ("30.0.0", false)] {
+        let swarm = World::new("home").manager("n1").swarm("c1", Some("home"), &[("n1", Role::Manager)]);
+        let mut world = on_settled_hosts(swarm);
+        options(&mut world, r#"{"firewall-backend": "nftables"}"#);
+        let Engine::Running(running) = &mut world.facts_mut("n1").engine else { panic!("it runs") };
+        running.version = version.to_owned();
+        let plan = make(&world.view());
+        assert_eq!(told(&plan.problems).contains("only with engine 29.10"), refused, "{version}: {plan:?}");
+        assert_eq!(plan.problems.len(), usize::from(refused), "{version}: {plan:?}");
+    }
+}
+
+#[test]
+fn a_new_engine_with_nftables_is_dockers_and_gets_forwarding_first() {
+    let planned = |source| {
+        let mut world = World::new("home").manager("n1");
+        world.inventory.engine.source = source;
+        world.inventory.engine.source_is_named = true;
+        world.inventory.engine.options.insert("firewall-backend".to_owned(), "nftables".into());
+        make(&on_bare_hosts(world).view())
+    };
+    assert!(told(&planned(EngineSource::Distro).refusals).contains("only with engine 29.10"));
+    let plan = planned(EngineSource::Docker);
+    assert!(plan.refusals.is_empty() && plan.problems.is_empty(), "{plan:?}");
+    let titles = titles(&plan);
+    let place = |words: &str| titles.iter().position(|title| title.contains(words)).expect(words);
+    assert!(place("ip_forward") < place("docker-ce"), "{titles:?}");
+}
+
+#[test]
 fn a_snap_is_named_and_nothing_installed_beside_it() {
     let own = Some(command("/usr/sbin/dockerd", true, &["fd://"]));
     let snap = |running, at_boot| Some(Snap { running, at_boot, swarm: running });
