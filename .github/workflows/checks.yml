@@ -1,4 +1,4 @@
-# The checks for each push, and each week the main job with Docker's newest packages.
+# The checks for each push, and each week the main job with Docker's newest packages and Armbian's newest scripts.
 name: checks
 
 on:
@@ -62,3 +62,33 @@ jobs:
       - name: Load the modules that lab nodes cannot load
         run: sudo modprobe --all overlay br_netfilter vxlan ip_vs ip_vs_rr xt_ipvs
       - run: sudo .ci/newest-docker target/debug/skep
+
+  newest-armbian:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        # The newest branch of a release, and the development branch.
+        branch: ["v[0-9][0-9].[0-9][0-9]", main]
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: rust:1.100-bookworm
+      options: --privileged --init --cgroupns=host --volume /mnt/labs:/var/tmp --volume /mnt/cache:/var/cache/skep
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Get the scripts of Armbian's first boot
+        env:
+          BRANCH: ${{ matrix.branch }}
+          ARMBIAN: https://github.com/armbian/build
+        run: |
+          newest=$(git ls-remote --heads --sort=version:refname "$ARMBIAN" "refs/heads/$BRANCH" | tail -n 1)
+          git clone --depth 1 --branch "${newest##*/}" "$ARMBIAN" /opt/armbian
+      - name: Name a DNS server that lab nodes reach, unlike the container's own
+        run: echo 'nameserver 9.9.9.9' >/etc/resolv.conf
+      - run: for tests in first_boot first_hour_goes; do cargo test --locked --test lab "$tests"; done
+        env:
+          SKEP_ARMBIAN: /opt/armbian
+          SKEP_REQUIRE: all
