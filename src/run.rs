@@ -40,7 +40,7 @@ use skep_agent::wire::LockOwner;
 use skep_event::{Command, Event, Sink};
 use skep_exec::apply::{Journal, LOG, Sessions, state_dir};
 use skep_exec::download::Downloads;
-use skep_exec::fleet::{HostSession, Missed, Options, this_computer};
+use skep_exec::fleet::{HostSession, Keyring, Missed, Options, this_computer};
 use skep_inventory::Surroundings;
 use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::{Choices, ClusterView, Finding, Host};
@@ -72,6 +72,7 @@ pub(crate) struct Run<'a> {
     pub(crate) reporter: SharedReporter,
     pub(crate) sink: Sink,
     pub(crate) stop: Stop,
+    keyring: Arc<Keyring>,
     pub(crate) command: Command,
     pub(crate) begun: Instant,
     pub(crate) downloads: Downloads,
@@ -216,6 +217,7 @@ impl<'a> Run<'a> {
             choices,
             _clock: reporter.count_seconds(),
             _waits: waits,
+            keyring: Arc::new(Keyring::new(ask::secret(common, &reporter))),
             reporter,
             sink,
             stop,
@@ -260,6 +262,7 @@ impl<'a> Run<'a> {
             accept_new_host_keys: self.common.accept_new_host_keys,
             ask: ask::host_key(self.common, &self.reporter),
             ask_secret: ask::secret(self.common, &self.reporter),
+            keyring: Arc::clone(&self.keyring),
             identities: Arc::clone(&self.identities),
             agent_dir: self.common.agent_dir.clone(),
             first_logins: BTreeMap::new(),

@@ -1,7 +1,7 @@
 //! Compares the root file system with the disk that it is on.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -38,13 +38,7 @@ impl SmallRoot {
         if OWNERS_CHOICES.iter().any(|path| host.path(path).exists()) {
             return None;
         }
-        let table = mounts::table(host);
-        let row = mounts::covering(&table, Path::new("/"))?;
-        // The number of btrfs is not that of a disk, and the source may be `/dev/root`.
-        let name = Path::new(&row.info.source).file_name()?.to_string_lossy();
-        let paths = [format!("/sys/dev/block/{}", row.device), format!("/sys/class/block/{name}")];
-        let device = paths.iter().find_map(|path| fs::canonicalize(host.path(path)).ok())?;
-        Self::on(&device, Space::of(&host.path("/")).ok()?.size)
+        Self::on(&root_device(host)?, Space::of(&host.path("/")).ok()?.size)
     }
 
     /// `device` is its folder below `/sys/devices`.
@@ -58,6 +52,16 @@ impl SmallRoot {
         let is_small = size < LARGEST_IMAGE && size < room / 4 * 3 && room - size > GIB;
         is_small.then_some(Self { device: name(device)?, partition, size, room })
     }
+}
+
+/// The folder below `/sys/devices` of the device that the root file system is on.
+fn root_device(host: &Host) -> Option<PathBuf> {
+    let table = mounts::table(host);
+    let row = mounts::covering(&table, Path::new("/"))?;
+    // The number of btrfs is not that of a disk, and the source may be `/dev/root`.
+    let name = Path::new(&row.info.source).file_name()?.to_string_lossy();
+    let paths = [format!("/sys/dev/block/{}", row.device), format!("/sys/class/block/{name}")];
+    paths.iter().find_map(|path| fs::canonicalize(host.path(path)).ok())
 }
 
 /// The sectors from the start of a partition to the next one, or to the end of the disk.
@@ -77,6 +81,22 @@ fn number(folder: &Path, file: &str) -> Option<u64> {
 mod tests {
     use super::*;
     use crate::host::tests::host;
+
+    #[test]
+    fn the_device_is_found_by_its_number_or_its_name() {
+        for (mount, device) in [
+            ("179:2 / / rw - ext4 /dev/root rw", Some("sys/dev/block/179:2")),
+            ("0:25 /@ / rw - btrfs /dev/sda2 rw", Some("sys/class/block/sda2")),
+            ("0:40 / / rw - overlay overlay rw", None),
+        ] {
+            let (root, host) = host(&[
+                ("proc/self/mountinfo", &format!("21 1 {mount}\n")),
+                ("sys/dev/block/179:2/size", ""),
+                ("sys/class/block/sda2/size", ""),
+            ]);
+            assert_eq!(root_device(&host), device.map(|path| root.path().join(path)), "{mount}");
+        }
+    }
 
     #[test]
     fn only_an_image_with_much_room_behind_it_is_small() {

@@ -82,6 +82,7 @@ async fn read(run: &Run<'_>, node: Node) -> Option<Result<Host, Fault>> {
         accept_new_host_keys: false,
         ask: None,
         ask_secret: None,
+        keyring: Default::default(),
         retry_for: Default::default(),
         ..run.fleet_options()
     };

@@ -191,7 +191,8 @@ fn imagers() {
 
     let hosts = laptop::BOARDS.map(|board| format!("bee@{}", bench.address(board))).join(" ");
     laptop.run(&format!("skep init {hosts}"));
-    assert!(laptop.run("skep up").contains("verified"));
+    let up = laptop.run("skep up");
+    assert!(up.contains("verified") && up.matches("wants the password of bee").count() == 1, "{up}");
     assert_eq!(bench.members("n2").len(), 3);
     // skep has seen the presets only on n3. On n2, the owner's passwords are no longer on the card, and stay.
     assert_closed(bench, "n2", "1234");

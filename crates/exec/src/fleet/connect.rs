@@ -68,6 +68,8 @@ pub struct Options {
     pub ask: Option<AskHostKey>,
     /// Asks the user for passphrases, passwords and codes. If None, whatever needs them is skipped.
     pub ask_secret: Option<AskSecret>,
+    /// The passwords for sudo that the user has typed in this run.
+    pub keyring: Arc<Keyring>,
     /// Key files, agent and typed passwords: the same for as long as the process runs.
     pub identities: Arc<Identities>,
     /// The directory in which the user keeps agents.
@@ -126,10 +128,9 @@ pub async fn connect_unless_silent<'n, T, W: Future<Output = T>>(
     let ssh = ssh_options(options, &sink);
     let config = SshConfig::of_user();
     let secrets = Secrets::resolve(nodes, &options.first_logins).await;
-    let keyring = Arc::new(Keyring::new(options.ask_secret.clone()));
     let (secrets, ssh, config, work, limit) = (&secrets, &ssh, &config, &work, &limit);
     let opened = stream::iter(nodes.iter().enumerate()).map(|(place, node)| {
-        let (agents, keyring, sink) = (Arc::clone(&agents), Arc::clone(&keyring), &sink);
+        let (agents, keyring, sink) = (Arc::clone(&agents), Arc::clone(&options.keyring), &sink);
         async move {
             let session = async {
                 let connector = Connector { node, options, secrets, ssh, sink };

@@ -22,5 +22,7 @@ while (1) {
 END
 chmod 755 /usr/local/sbin/console
 printf '[Service]\nExecStart=/usr/local/sbin/console %%i\nStandardOutput=file:/run/console-%%i\n' >/etc/systemd/system/console@.service
+# One console is slower. Two wizards of Armbian 26.08 that start at the same moment kill each other.
+echo 'mkdir /run/first-console 2>/dev/null || sleep 2' >/etc/profile.d/00-slow-console.sh
 # systemd knows no device for a pseudo-terminal, and would wait for it.
 sed 's/dev-%i.device//' /lib/systemd/system/serial-getty@.service >/etc/systemd/system/serial-getty@.service
