@@ -383,7 +383,7 @@ fn computer() -> String {
 /// An ID for a run that sorts by time and is unique on this computer.
 pub(crate) fn run_id() -> String {
     // This uses UTC, because jiff searches many folders for the local time zone.
-    let now = jiff::Timestamp::now().to_zoned(jiff::tz::TimeZone::UTC);
+    let now = jiff::Timestamp::now().to_zoned_datetime(jiff::tz::TimeZone::UTC);
     let id = format!("{}-{}", now.strftime("%Y%m%dT%H%M%S"), std::process::id());
     // Some commands make several runs, even within one second.
     static EARLIER: AtomicUsize = AtomicUsize::new(0);

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use skep::resource::{Change, Key, Observed, Receipt, Resource, directory, file};
-use skep::wire::{self, Answer, Body, Claim, LockOwner, Outcome, Reply, Request, frame};
+use skep_agent::resource::{Change, Key, Observed, Receipt, Resource, directory, file};
+use skep_agent::wire::{self, Answer, Body, Claim, LockOwner, Outcome, Reply, Request, frame};
 
 /// The agent to test: the one just built, or what `SKEP_TEST_AGENT` says, words apart by spaces, so that these tests
 /// hold for one that was built for another architecture (`qemu-aarch64-static target/dist/skep-agent-aarch64`).

@@ -168,11 +168,11 @@ fn ended(ending: Ending) -> (&'static str, Tone) {
 /// When a run began. Its ID begins with this time.
 fn began(id: &str) -> Option<Timestamp> {
     let when = DateTime::strptime("%Y%m%dT%H%M%S", id.split('-').next()?).ok()?;
-    when.to_zoned(TimeZone::UTC).ok().map(|when| when.timestamp())
+    when.to_zoned_datetime(TimeZone::UTC).ok().map(|when| when.timestamp())
 }
 
 fn local(when: Timestamp) -> String {
-    when.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M").to_string()
+    when.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%d %H:%M").to_string()
 }
 
 fn show(common: &Common, sought: &str) -> Result<u8, Failure> {

@@ -201,7 +201,7 @@ async fn log(common: &Common, sessions: &Sessions, last: usize) -> Result<u8, Fa
     for (node, line) in &lines[lines.len().saturating_sub(last)..] {
         let mut json = serde_json::json!(line);
         json["node"] = node.0.as_str().into();
-        let at = line.at.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T").to_string();
+        let at = line.at.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%F %T").to_string();
         let text = format!("{at}  {node}  {}", status::indented(&line.event.to_string()));
         printer.result(&if printer.json() { json.to_string() } else { text });
     }

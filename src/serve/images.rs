@@ -67,7 +67,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         .unknown
         .iter()
         .for_each(|unknown| printer.note(&report::error(&unknown.message, None, printer.stderr())));
-    let is_open = policy.is_open(jiff::Zoned::now().time());
+    let is_open = policy.is_open(jiff::ZonedDateTime::now().time());
 
     let now = jiff::Timestamp::now();
     let mut records = ledger.images.clone();

@@ -16,16 +16,16 @@ use std::time::Duration;
 use crate::support::sshd::{Sshd, this_user};
 use futures_util::future::join_all;
 use nix::sys::signal::{Signal, kill};
-use skep::event::{Event, Sink};
-use skep::fleet::{
+use skep_agent::host::Fault;
+use skep_agent::resource::Key;
+use skep_agent::wire::{Answer, Body, Claim, LockOwner};
+use skep_event::{Event, Sink};
+use skep_exec::fleet::{
     self, Agents, Bootstrap, Build, DenialReason, Denied, Elevation, HostSession, LogIn, Passwords,
     Privilege, Refusal, Remote, SessionError,
 };
-use skep::host::Fault;
-use skep::inventory::model::{Login, Node, NodeName, Position, Role};
-use skep::resource::Key;
-use skep::ssh::{self, Identities, Options, Route, Target};
-use skep::wire::{Answer, Body, Claim, LockOwner};
+use skep_inventory::model::{Login, Node, NodeName, Position, Role};
+use skep_ssh::{self as ssh, Identities, Options, Route, Target};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// A server, and the agent that was built with this test.

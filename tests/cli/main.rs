@@ -1,12 +1,10 @@
 //! The program `skep` without nodes: its commands, its installation, and sessions with servers on loopback.
 
-mod adapters;
 mod commands;
 mod compose;
 mod fleet;
 mod install;
 mod inventory;
-mod library;
 mod seeds;
 #[expect(dead_code, reason = "other test programs use the rest")]
 #[path = "../support/mod.rs"]

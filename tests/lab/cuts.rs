@@ -8,7 +8,7 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::common::random::{Random, number};
 use crate::support::{Bench, Test, lasting};

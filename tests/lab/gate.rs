@@ -4,7 +4,7 @@ mod grace;
 
 use std::fs;
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::support::{Bench, NEWEST, OLDER, Run, Test, confirmed as skep};
 

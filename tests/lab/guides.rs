@@ -7,7 +7,7 @@ mod whole_output;
 
 use std::fs;
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::addresses::power_cut;
 use crate::boards::first_hour::{bench, differences, laptop};

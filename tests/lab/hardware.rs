@@ -59,7 +59,7 @@ fn plug_in(bench: &Bench) -> &'static str {
 
 fn devices() {
     let mut bench = Bench::with_engine("devices", 1);
-    bench.grow_to(skep::lab::Spec {
+    bench.grow_to(skep_lab::Spec {
         nodes: 2,
         engine: true,
         release: Some(NEWEST.to_owned()),

@@ -16,7 +16,7 @@ use admission::Admission;
 use libtest_mimic::{Arguments, Trial};
 pub(crate) use selection::Program;
 use selection::{Selection, select};
-use skep::lab::{self, Package};
+use skep_lab::{self as lab, Package};
 use timing::Timing;
 
 use crate::support::{self, Test};

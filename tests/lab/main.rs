@@ -48,7 +48,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use harness::{Program, Suite};
-use skep::lab;
+use skep_lab as lab;
 
 /// Each test ends with the rules of the checker.
 fn broken_at_the_end(bench: &support::Bench) -> Option<String> {

@@ -5,7 +5,7 @@ pub(crate) mod whole_host;
 use std::fs;
 use std::time::Duration;
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::import::containers::IMAGE;
 use crate::support::{Bench, Test, confirmed as skep};

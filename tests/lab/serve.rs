@@ -18,7 +18,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
-use skep::host::hex;
+use skep_agent::host::hex;
 
 use crate::support::{Bench, Run, Test, controller};
 

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use skep::lab::{self, Arch, Lab, LabError, Spec};
+use skep_lab::{self as lab, Arch, Lab, LabError, Spec};
 use tempfile::TempDir;
 
 /// Labs of tests are named after the test process, so that those of a killed one can be told.

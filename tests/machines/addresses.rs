@@ -5,7 +5,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use skep::lab::{Arch, Spec};
+use skep_lab::{Arch, Spec};
 
 use super::nfs::NODES;
 use super::support::{Bench, Run, Test};

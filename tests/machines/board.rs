@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use serde_json::Value;
-use skep::lab::Arch;
+use skep_lab::Arch;
 
 use super::support::{Bench, Test};
 

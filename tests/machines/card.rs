@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use skep::lab::{Arch, Spec};
+use skep_lab::{Arch, Spec};
 
 use super::support::{Bench, Test, confirmed as skep};
 

@@ -1,6 +1,6 @@
 //! An export and a mount that were made by hand become a share, and nothing is unmounted for that.
 
-use skep::lab::{Arch, Spec};
+use skep_lab::{Arch, Spec};
 
 use super::nfs::NODES;
 use super::support::{Bench, Test};

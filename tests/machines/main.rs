@@ -31,7 +31,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use harness::{Program, Suite};
-use skep::lab::{self, Arch};
+use skep_lab::{self as lab, Arch};
 
 /// The checker reads nodes through `/proc`, which does not show the inside of a machine.
 fn broken_at_the_end(_: &support::Bench) -> Option<String> {

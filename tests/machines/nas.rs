@@ -1,6 +1,6 @@
 //! A NAS as it is, with nfs-ganesha as its server, and a new node that the servers do not let in yet.
 
-use skep::lab::{Arch, Spec};
+use skep_lab::{Arch, Spec};
 
 use super::squash::{BUILDER as NAS, START, deploy, give_images};
 use super::support::{Bench, Test};

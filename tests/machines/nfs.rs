@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use skep::lab::{Arch, Spec};
+use skep_lab::{Arch, Spec};
 
 use super::support::{Bench, Run, Test};
 use super::{traps, ways};

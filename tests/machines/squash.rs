@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep::lab::{Arch, Spec};
+use skep_lab::{Arch, Spec};
 
 use super::support::{Bench, Run, Test};
 

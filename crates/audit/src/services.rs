@@ -5,7 +5,7 @@ use skep_docker::{SwarmSnapshot, read_all};
 
 use crate::CheckInput;
 
-/// The services of the swarm, as a manager reports them. Its fields are promised, so they stay JSON.
+/// The services of the swarm, as a manager reports them.
 #[derive(Debug, Clone, Default)]
 pub struct Services {
     /// All services.

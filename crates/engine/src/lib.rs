@@ -5,7 +5,6 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-mod adapters;
 mod api;
 mod binding;
 mod containers;
@@ -19,10 +18,10 @@ mod keys;
 mod manager;
 mod pipeline;
 
+mod networks;
 mod pause;
 mod plugins;
 mod restoring;
-mod services;
 mod tasks;
 mod time_limits;
 mod transport;

@@ -1,7 +1,5 @@
 //! Volumes of one engine.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 use skep_agent::backup::volume::Volume;
 use skep_docker::Container;
@@ -16,17 +14,6 @@ impl Api {
     pub async fn volumes(&self) -> Result<Vec<Volume>, Error> {
         let volumes = self.get("list the volumes", "/volumes").await?;
         Ok(Volume::all(&volumes, &self.get("list the containers", "/containers/json?all=true").await?))
-    }
-
-    /// The sizes of the local volumes in bytes, by name.
-    ///
-    /// # Errors
-    /// If the engine does not answer in time. It reads all folders of the volumes for this.
-    pub async fn volume_sizes(&self) -> Result<BTreeMap<String, u64>, Error> {
-        let usage = self.get("measure the volumes", "/system/df?type=volume").await?;
-        Ok(skep_docker::Volume::all(&usage)
-            .filter_map(|volume| Some((volume.name().to_owned(), volume.bytes()?)))
-            .collect())
     }
 
     /// The options that a volume was created with. None if the engine has no such volume.

@@ -130,12 +130,6 @@ pub struct ExecuteOptions<'a> {
     pub downloads: &'a Downloads,
 }
 
-/// Executes a plan as it is, without the safeguards for running services.
-#[deprecated = "skep's own commands execute only plans that have passed its gate"]
-pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
-    execute_steps(plan, &Verdict::default(), None, &Readings::default(), means, None).await.accounts
-}
-
 /// A member whose engine has restarted, and where to say whether it is fit for tasks.
 pub type Restarted = (NodeName, oneshot::Sender<Result<(), Fault>>);
 

@@ -36,7 +36,6 @@ pub mod quorum;
 pub mod remedy;
 pub mod restoring;
 pub mod revisions;
-mod services;
 mod starting;
 pub mod twins;
 mod view;
@@ -52,7 +51,6 @@ pub use holdings::Holdings;
 pub use host::Host;
 pub use obstacle::Obstacle;
 pub use obstacle::Obstacles;
-pub use services::Service;
 pub use view::{Choices, ClusterView, LocalHistory};
 
 pub use skep_docker::NODE_LABEL;

@@ -5,7 +5,6 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-pub mod adapters;
 pub mod addresses;
 pub mod compare;
 pub mod compose;

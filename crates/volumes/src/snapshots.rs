@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp, Zoned};
+use jiff::{Span, Timestamp, ZonedDateTime};
 use serde_json::Value;
 use skep_agent::backup::owner::Tagged;
 use skep_agent::backup::places::{FREEZE_TAG, GENERATION_TAG, IMAGE_TAG, volume_tag};
@@ -19,7 +19,7 @@ pub struct Listed {
     /// The ID of its snapshot.
     pub id: String,
     /// When it was made, in the user's time zone.
-    pub time: Zoned,
+    pub time: ZonedDateTime,
     /// The image of a container that used the volume.
     pub image: Option<String>,
     /// The name of its repository, if that is not simply the node's.
@@ -43,7 +43,9 @@ impl Listed {
                 .find_map(|tag| Timestamp::from_second(tag.strip_prefix(FREEZE_TAG)?.parse().ok()?).ok());
             Some(Self {
                 id: text(&snapshot["id"]).to_owned(),
-                time: of_freeze.or_else(|| text(&snapshot["time"]).parse().ok())?.to_zoned(zone.clone()),
+                time: of_freeze
+                    .or_else(|| text(&snapshot["time"]).parse().ok())?
+                    .to_zoned_datetime(zone.clone()),
                 image: tags().find_map(|tag| tag.strip_prefix(IMAGE_TAG)).map(str::to_owned),
                 repository: None,
                 generation: tags().find_map(|tag| tag.strip_prefix(GENERATION_TAG)?.parse().ok()),
@@ -156,7 +158,7 @@ pub fn pick<'l>(
     all: &'l [Listed],
     moment: Option<&Moment>,
     newest: Option<&str>,
-    now: &Zoned,
+    now: &ZonedDateTime,
 ) -> Option<&'l Listed> {
     let with_id = |id: &str| all.iter().find(|listed| listed.id.starts_with(id));
     let until = |end: Timestamp| all.iter().rfind(|listed| listed.time.timestamp() <= end);

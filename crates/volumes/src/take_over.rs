@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use skep_agent::backup::{Entry, Snapshot};
 use skep_base::words::{list, typed_word};
-use skep_docker::{Service, SwarmSnapshot};
-use skep_inventory::model::{Inventory, NodeName};
+use skep_docker::Service;
+use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::volume_backups::age;
 use skep_plan::cluster::volume_labels::Place;
 use skep_stack::pins;
-use skep_stack::workloads::{self, Workload};
 
 use super::failing::flaw;
 use super::restore::{self, Restore, Route};
@@ -74,14 +73,6 @@ pub fn refusal(catalog: &Catalog, lost: &NodeName, answers: bool) -> Option<Find
         ),
     };
     Some(Finding::of(lost, message, help))
-}
-
-/// The warning about the Compose projects of a lost node. The inventory names their node, so the command leaves them there.
-pub fn projects_left(inventory: &Inventory, lost: &NodeName) -> Option<Finding> {
-    let swarm = SwarmSnapshot::default();
-    let mut all = workloads::all(&swarm, [], Some(inventory));
-    all.retain(|one| matches!(one, Workload::Project(_)));
-    workloads::stranded(&all, &[], lost).pop()
 }
 
 /// What a message about a node that is down adds. None unless the command would start a service.

@@ -113,7 +113,7 @@ fn list(files: &[Value], top: &str, printer: &Printer) {
         let changed =
             file["mtime"].as_str().and_then(|time| time.parse::<Timestamp>().ok()).unwrap_or_default();
         table.row(vec![
-            changed.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M").to_string().into(),
+            changed.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%d %H:%M").to_string().into(),
             file["size"].as_u64().map(small_size).unwrap_or_default().into(),
             format!("{path}{}", if file["type"] == "dir" { "/" } else { "" }).into(),
         ]);

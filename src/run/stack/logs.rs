@@ -60,9 +60,10 @@ pub(crate) struct Logs {
 }
 
 fn point_in_time(text: &str) -> Result<Timestamp, &'static str> {
-    let now = jiff::Zoned::now();
+    let now = jiff::ZonedDateTime::now();
     let ago = text.parse::<jiff::Span>().and_then(|span| now.checked_sub(span.abs()));
-    let local = ago.or_else(|_| text.parse::<jiff::civil::DateTime>()?.to_zoned(now.time_zone().clone()));
+    let local =
+        ago.or_else(|_| text.parse::<jiff::civil::DateTime>()?.to_zoned_datetime(now.time_zone().clone()));
     text.parse().or(local.map(|time| time.timestamp())).map_err(|_| "write `10m`, `2d` or `2026-03-01 14:00`")
 }
 
@@ -194,7 +195,7 @@ fn shown(
         return json!({ "task": task, "node": host, "node_name": node, "text": text, "error": is_error, "time": at })
             .to_string();
     }
-    let local = || at.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T%.3f ").to_string();
+    let local = || at.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%F %T%.3f ").to_string();
     let from = printer.stdout().paint(Tone::Accent, &printable(&format!("{task}@{node}")));
     format!("{}{from} | {}", arguments.timestamps.then(local).unwrap_or_default(), printable(text))
 }

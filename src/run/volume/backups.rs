@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use serde_json::Value;
 use skep_agent::backup::owner::Tagged;
 use skep_agent::backup::places::{FETCHED, repository_name};
@@ -67,7 +67,7 @@ impl<'a> Backups<'a> {
             let listed = match &self.read[&repository] {
                 Ok(listed) => {
                     let (tagged, mut all) =
-                        (Tagged::all(listed), Listed::all(listed, volume, Zoned::now().time_zone()));
+                        (Tagged::all(listed), Listed::all(listed, volume, ZonedDateTime::now().time_zone()));
                     let own = state.map(|state| state.backups_among(&tagged, volume));
                     all.retain(|one| own.as_ref().is_none_or(|own| own.iter().any(|it| it.id == one.id)));
                     all
@@ -167,7 +167,7 @@ impl<'a> Backups<'a> {
             return Err(vanished::refusal(self.catalog, route));
         }
         let sibling = moment.and_then(|moment| self.in_same_freeze(moment, volume));
-        pick(&all, sibling.as_ref().or(moment), newest, &Zoned::now()).cloned().ok_or_else(|| {
+        pick(&all, sibling.as_ref().or(moment), newest, &ZonedDateTime::now()).cloned().ok_or_else(|| {
             let help = format!("`skep volume ls {}` lists them", typed_word(volume));
             Finding::new(&[], format!("{of} has no such backup of {volume}"), help)
         })

@@ -62,7 +62,7 @@ fn inside_a_crate_each_module_uses_only_those_below_it() {
     let floor = |name: &str| modules.iter().position(|module| *module == name);
     for (file, code) in code() {
         let (src, module) = place(&file);
-        if WITH_FLOORS.contains(&src) && !["lib", "main", "fuzzing", "adapters"].contains(&module) {
+        if WITH_FLOORS.contains(&src) && !["lib", "main", "fuzzing"].contains(&module) {
             let own = floor(module)
                 .unwrap_or_else(|| panic!("{file}: docs/contributing/README.md lacks this module"));
             let higher =
@@ -113,11 +113,8 @@ fn pure_crates_use_only_pure_crates_and_the_inventory() {
 }
 
 #[test]
-fn only_the_library_gives_other_crates_a_second_name() {
-    for (file, code) in
-        code().into_iter().filter(|(file, _)| file != "src/lib.rs" && !file.starts_with("src/adapters"))
-    {
-        assert!(!code.contains("#[doc(hidden)]"), "{file}: only tests/cli/library.rs says what is promised");
+fn no_crate_has_a_second_name() {
+    for (file, code) in code() {
         let is_alias =
             |line: &&str| line.starts_with("use skep_") && line.split("::").next().unwrap().contains(" as ");
         assert_eq!(code.lines().find(is_alias), None, "{file}");
@@ -167,8 +164,7 @@ fn fields(tokens: TokenStream, found: &mut Vec<String>) {
 
 #[test]
 fn only_the_views_and_the_conversion_name_the_fields_of_dockers_api() {
-    const OWNERS: [&str; 4] =
-        ["crates/docker/src/", "src/adapters", "crates/stack/src/convert", "crates/import/src/stack"];
+    const OWNERS: [&str; 3] = ["crates/docker/src/", "crates/stack/src/convert", "crates/import/src/stack"];
     // Properties of systemd's units, and a section of the inventory's schema.
     const OTHERS: [&str; 3] = [
         r#"agent/src/resource/dropin.rs: "NeedDaemonReload""#,

@@ -6,7 +6,7 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
 use crate::files::code;
 
-/// The code that speaks Docker's API, the compose conversion with its inverse, and the adapters.
+/// The code that speaks Docker's API, and the compose conversion with its inverse.
 const OWNERS: &[&str] = &[
     "crates/docker/src/",
     "crates/engine/src/",
@@ -14,9 +14,6 @@ const OWNERS: &[&str] = &[
     "crates/stack/src/config.rs",
     "crates/import/src/",
     "src/run/stack/containers.rs",
-    "src/adapters",
-    "crates/stack/src/adapters.rs",
-    "crates/exec/src/apply/stack/adapters.rs",
     // The agent does without `crates/engine`, and these are its own client.
     "agent/src/host/http.rs",
     "agent/src/backup/engine.rs",
@@ -55,7 +52,7 @@ const OTHERS: &[(&str, &str)] = &[
     ("src/cli/runs.rs", "skep's own output"),
     ("src/cli/scan.rs", "skep's own output"),
     ("src/serve/senders.rs", "the body of a webhook"),
-    // These are Docker's. Promised types of the library have them as fields, or promised functions return them.
+    // These are Docker's, and have no type yet.
     ("agent/src/backup/volume.rs", "`Volume::all`"),
     ("crates/audit/src/services.rs", "`Services`"),
     ("crates/exec/src/apply/stack/images.rs", "a platform for `Resolved`"),
@@ -122,16 +119,4 @@ fn no_signature_has_raw_json_for_an_object_of_docker() {
     assert_eq!(Vec::from_iter(unlisted), [""; 0], "use a type of `skep_docker`");
     let stale = OTHERS.iter().filter(|(start, _)| !found.iter().any(|file| file.starts_with(start)));
     assert_eq!(Vec::from_iter(stale.map(|(start, _)| *start)), [""; 0], "take these out of the list");
-}
-
-#[test]
-fn the_program_calls_no_adapter() {
-    for (file, code) in
-        code().into_iter().filter(|(file, _)| !file.contains("adapters") && file != "src/lib.rs")
-    {
-        let paths =
-            ["adapters::", "crate::stack::", "crate::apply::", "crate::cluster::", "crate::volumes::"];
-        let paths = if file.starts_with("src/") { &paths[..] } else { &paths[..1] };
-        assert_eq!(paths.iter().find(|path| code.contains(*path)), None, "{file}");
-    }
 }

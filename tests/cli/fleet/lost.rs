@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use skep::event::{Event, Sink};
-use skep::fleet::{HostSession, Keep, Locked, Mark};
-use skep::resource::{Observed, Resource, directory};
-use skep::wire::{Answer, Body, Claim, Outcome};
+use skep_agent::resource::{Observed, Resource, directory};
+use skep_agent::wire::{Answer, Body, Claim, Outcome};
+use skep_event::{Event, Sink};
+use skep_exec::fleet::{HostSession, Keep, Locked, Mark};
 
 use super::{Scene, owner};
 

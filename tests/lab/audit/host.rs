@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
-use skep::audit::{CHECKS, Family};
+use skep_audit::{CHECKS, Family};
 
 use super::advises;
 use crate::support::{Bench, Test};

@@ -112,7 +112,7 @@ fn place(bench: &Bench, report: &str) -> String {
 /// What a script prints on each node that is on, if it succeeds. Asking a stopped engine would start it.
 fn on_all(bench: &Bench, script: &str) -> Vec<(String, String)> {
     let script = format!("systemctl is-active --quiet docker && timeout 5 {script}");
-    let ask = |node: &skep::lab::NodeStatus| Some((node.name.clone(), bench.try_on(&node.name, &script)?));
+    let ask = |node: &skep_lab::NodeStatus| Some((node.name.clone(), bench.try_on(&node.name, &script)?));
     bench.lab().nodes().iter().filter_map(ask).collect()
 }
 

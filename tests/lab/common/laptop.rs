@@ -8,7 +8,7 @@ use std::num::NonZero;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use super::{image, registry};
 use crate::support::{Bench, Run, controller};

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use sha2::{Digest, Sha256};
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::support::{Bench, sh};
 

@@ -1,6 +1,6 @@
 //! Real Caddy and Mosquitto, with their settings beside the compose file. Backups, `serve` and the firewall are on.
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::common::laptop::{self, Laptop, NODE, with_skep};
 use crate::projects::whole_host::{STARTS, give_git_and_key};

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::import::containers::IMAGE;
 use crate::projects::whole_host::STARTS;

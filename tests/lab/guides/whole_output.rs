@@ -7,7 +7,7 @@ use std::fs;
 use std::time::Duration;
 
 use regex_lite::Regex;
-use skep::lab::{Arch, Spec};
+use skep_lab::{Arch, Spec};
 
 use crate::common::laptop::{self, BOARDS, Laptop, NODE, with_skep};
 use crate::harness::Program;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::support::{Bench, confirmed};
 

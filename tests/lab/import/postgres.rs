@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::support::{Bench, confirmed};
 

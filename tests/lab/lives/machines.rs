@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::thread;
 
 use jiff::Timestamp;
-use skep::lab::{NodeStatus, Spec};
+use skep_lab::{NodeStatus, Spec};
 
 use super::others;
 use crate::common::checker::view::View;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use crate::common::laptop::{self, Laptop, NODE, with_skep};
 use crate::effect::upgrades::offer_on;

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use skep::wire::{self, Answer, Reply, frame};
+use skep_agent::wire::{self, Answer, Reply, frame};
 
 use super::{House, PUSH, service};
 use crate::common::advice::follow_with;

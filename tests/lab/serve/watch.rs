@@ -11,7 +11,7 @@ use std::process::Child;
 use std::thread;
 
 use browser::Browser;
-use skep::lab::Package;
+use skep_lab::Package;
 
 use crate::common::phone::Phone;
 use crate::support::{Bench, Test};

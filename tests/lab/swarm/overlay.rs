@@ -68,7 +68,7 @@ fn no_network() {
     // Only its engine has no overlay networks over IPv6.
     let release = Some(crate::support::OLDER.to_owned());
     let bench =
-        Bench::up("no-network", skep::lab::Spec { nodes: 2, engine: true, release, ..Default::default() });
+        Bench::up("no-network", skep_lab::Spec { nodes: 2, engine: true, release, ..Default::default() });
     let nodes = [("n1", "manager"), ("n2", "worker")];
     bench.inventory(&nodes, "");
     bench.on(

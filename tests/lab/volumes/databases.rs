@@ -10,7 +10,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use super::{NAS, arguments, listed, skep, to_nas};
 use crate::common::random::{Random, number};

@@ -41,7 +41,7 @@ pub fn is_own(content: &[u8]) -> bool {
 
 /// The name of a backup if the user gives none.
 pub fn default_name(swarm: &str) -> PathBuf {
-    PathBuf::from(format!("swarm-{swarm}-{}.age", jiff::Zoned::now().date()))
+    PathBuf::from(format!("swarm-{swarm}-{}.age", jiff::ZonedDateTime::now().date()))
 }
 
 fn has_default_name(path: &Path, swarm: &str) -> bool {

@@ -9,7 +9,7 @@ use skep_plan::checks::member_settings::{JoinOptions, MemberSettings};
 use skep_plan::checks::routing::Routing;
 use skep_plan::cluster::{ClusterView, PORT};
 
-/// What the hosts were like before a plan. The types of its steps are promised, and have no room for this.
+/// What the hosts were like before a plan.
 #[derive(Debug, Default)]
 pub struct Readings {
     join_options: BTreeMap<NodeName, JoinOptions>,

@@ -1,6 +1,5 @@
 //! Reads and changes stacks through the engine of a manager.
 
-pub mod adapters;
 pub mod change;
 pub(super) mod compare;
 mod deploy;

@@ -2,7 +2,6 @@
 
 mod action;
 mod addresses;
-pub mod interruption;
 mod joins;
 mod labels;
 mod live_restore;

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use croner::parser::{CronParser, FixedTimeRule, Year};
 use croner::{CivilDate, CivilDateTime, CivilTime, Cron, CronDateTime, CronError, Resolution, Weekday};
 use jiff::tz::{AmbiguousOffset, TimeZone};
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
 /// A list of all minutes has 169 characters.
 const LONGEST: usize = 1000;
@@ -49,7 +49,8 @@ impl Schedule {
         match &self.times {
             Times::Every(interval) => Timestamp::from_second((second / interval + 1) * interval).ok(),
             Times::Cron(cron) => {
-                let start = LocalTime(Timestamp::from_second(second).ok()?.to_zoned(self.zone.clone()));
+                let start =
+                    LocalTime(Timestamp::from_second(second).ok()?.to_zoned_datetime(self.zone.clone()));
                 Some(cron.find_next_occurrence(&start, false).ok()?.0.timestamp())
             }
         }
@@ -59,7 +60,7 @@ impl Schedule {
     pub(super) fn in_words(&self, time: Timestamp, now: Timestamp) -> String {
         let is_far = time.duration_since(now).abs() > SignedDuration::from_hours(300 * 24);
         let format = if is_far { "%a %-d %b %Y %H:%M %Z" } else { "%a %-d %b %H:%M %Z" };
-        time.to_zoned(self.zone.clone()).strftime(format).to_string()
+        time.to_zoned_datetime(self.zone.clone()).strftime(format).to_string()
     }
 }
 
@@ -113,7 +114,7 @@ fn mistake(fields: &[&str], parser: &CronParser) -> String {
 
 /// Lets croner use the version of jiff that skep has.
 #[derive(Clone)]
-struct LocalTime(Zoned);
+struct LocalTime(ZonedDateTime);
 
 impl CronDateTime for LocalTime {
     fn to_civil(&self) -> CivilDateTime {
@@ -144,7 +145,7 @@ impl CronDateTime for LocalTime {
 fn resolve(civil: CivilDateTime, zone: &TimeZone) -> Result<Resolution<LocalTime>, jiff::Error> {
     let date = jiff::civil::Date::new(civil.year() as i16, civil.month() as i8, civil.day() as i8)?;
     let time = jiff::civil::Time::new(civil.hour() as i8, civil.minute() as i8, civil.second() as i8, 0)?;
-    let local = zone.to_ambiguous_zoned(date.to_datetime(time));
+    let local = zone.to_ambiguous_zoned_datetime(date.to_datetime(time));
     Ok(match local.offset() {
         AmbiguousOffset::Unambiguous { .. } => Resolution::Single(LocalTime(local.earlier()?)),
         AmbiguousOffset::Gap { .. } => Resolution::Gap,

@@ -95,5 +95,9 @@ impl Queue {
 /// `03:10 CET`, with the date if that is not near `now`. The zone is named because many boards run on UTC.
 pub(super) fn time_of_day(at: i64, now: i64, zone: &TimeZone) -> String {
     let format = if now.abs_diff(at) < 20 * HOUR.unsigned_abs() { "%R %Z" } else { "%b %-d, %R %Z" };
-    Timestamp::from_second(at).unwrap_or_default().to_zoned(zone.clone()).strftime(format).to_string()
+    Timestamp::from_second(at)
+        .unwrap_or_default()
+        .to_zoned_datetime(zone.clone())
+        .strftime(format)
+        .to_string()
 }

@@ -7,7 +7,7 @@ fn planned(catalog: &Catalog, wanted: &Restore) -> Plan {
     let image = Some("db:16".to_owned());
     let snapshot = Listed {
         id: "a".repeat(64),
-        time: jiff::Zoned::default(),
+        time: jiff::ZonedDateTime::default(),
         image,
         repository: None,
         top: "/_data".to_owned(),

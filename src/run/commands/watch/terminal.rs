@@ -56,5 +56,5 @@ fn with_times(status: Status, problems: &[DatedProblem]) -> Status {
 }
 
 fn clock(at: Timestamp) -> String {
-    at.to_zoned(jiff::tz::TimeZone::system()).strftime("%H:%M:%S").to_string()
+    at.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%H:%M:%S").to_string()
 }

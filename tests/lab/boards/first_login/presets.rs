@@ -5,7 +5,7 @@
 use std::time::Duration;
 use std::{fs, thread};
 
-use skep::lab::Spec;
+use skep_lab::Spec;
 
 use super::killed_at;
 use crate::common::random::{Random, number};

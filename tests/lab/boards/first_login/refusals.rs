@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use skep::fleet::Agents;
+use skep_exec::fleet::Agents;
 
 use crate::support::{Bench, Run};
 

@@ -13,7 +13,7 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use nix::sys::statvfs::{FsFlags, statvfs};
 use serde_json::Value;
-use skep::lab::NodeStatus;
+use skep_lab::NodeStatus;
 
 #[derive(Default)]
 pub(crate) struct View {

@@ -68,7 +68,7 @@ impl StackExecutor<'_> {
             }
         }
         let deploy = Deploy { stack, planned, versions, contents, logins, detach: change.detach, waiting };
-        let all_run = self.guarded(super::deploy::deploy(manager, &deploy, Some(change))).await?;
+        let all_run = self.guarded(super::deploy::deploy(manager, &deploy, change)).await?;
         Ok(self.others_run(&promises).await && all_run)
     }
 

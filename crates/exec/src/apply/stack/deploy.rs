@@ -43,9 +43,9 @@ pub struct Deploy<'a> {
 pub(super) async fn deploy(
     manager: &Manager,
     deploy: &Deploy<'_>,
-    change: Option<&Allowed<StackChange>>,
+    change: &Allowed<StackChange>,
 ) -> Result<bool, Error> {
-    let stops_first = |old: &Service| change.is_some_and(|it| it.verdict().stop_first.contains(old.name()));
+    let stops_first = |old: &Service| change.verdict().stop_first.contains(old.name());
     let new = deploy.stack.networks.iter().filter(|one| deploy.planned.shown.networks.contains(&one.name));
     for network in new.filter_map(|network| network.wanted()) {
         manager.add_network(&network).await?;
@@ -79,8 +79,7 @@ type NotSent = Box<dyn std::error::Error + Send + Sync>;
 struct Rollout<'a> {
     manager: &'a Manager,
     deploy: &'a Deploy<'a>,
-    /// None if a program of the user has bypassed the gate.
-    change: Option<&'a Allowed<StackChange>>,
+    change: &'a Allowed<StackChange>,
     /// The IDs of configs and secrets, by [`ConfigKind::key`].
     ids: BTreeMap<String, String>,
     unsent: Vec<ServiceChange>,
@@ -126,7 +125,7 @@ impl Rollout<'_> {
     fn has_to_wait(&self, work: &ServiceChange) -> bool {
         let is_unsent = |name: &String| self.unsent.iter().any(|other| other.name() == name);
         // Its container has stopped already, so each second counts.
-        let is_urgent = self.change.is_some_and(|it| !it.switch.containers.is_empty())
+        let is_urgent = !self.change.switch.containers.is_empty()
             && work.running.is_none()
             && replaces::of(&work.spec).next().is_some();
         let is_unready =
@@ -192,10 +191,12 @@ impl Rollout<'_> {
     /// have made theirs, the later one sees the earlier one, and is removed.
     async fn give_way(&self, work: &ServiceChange, made: Option<&Service>) -> Result<(), NotSent> {
         let is_new_writer = work.running.is_none() && !twins::written(&work.spec).is_empty();
-        let Some(change) = self.change.filter(|_| is_new_writer) else { return Ok(()) };
+        if !is_new_writer {
+            return Ok(());
+        }
         let all: Vec<Service> = self.manager.api().objects("list the services", "/services").await?;
         let mut earlier = all.iter().filter(|it| made.is_none_or(|own| it.created() <= own.created()));
-        let Some(other) = earlier.find(|it| change.is_overtaken_by(it, &work.spec)) else {
+        let Some(other) = earlier.find(|it| self.change.is_overtaken_by(it, &work.spec)) else {
             return Ok(());
         };
         if let Some(own) = made {

@@ -68,11 +68,6 @@ impl PastRun {
         keys
     }
 
-    /// Whether the run changed anything on these hosts that can be undone there.
-    pub fn has_changed_host(&self, nodes: &[NodeName]) -> bool {
-        self.list.iter().any(|done| nodes.contains(&done.node) && matches!(done.what, PastAction::Change(_)))
-    }
-
     /// Whether the run made the swarm.
     pub fn made_a_swarm(&self) -> bool {
         self.list.iter().any(|done| matches!(done.what, PastAction::Swarm(SwarmAction::Init { .. }, _)))
