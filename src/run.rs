@@ -82,7 +82,7 @@ pub(crate) struct Run<'a> {
     /// What the stacks of the inventory bind.
     binds: OnceLock<Vec<Bind>>,
     /// Kept for the whole run, so that the user is asked once for each passphrase and password.
-    identities: Arc<Identities>,
+    pub(crate) identities: Arc<Identities>,
     file: InventoryFile<'a>,
     /// What the user typed after the command.
     words: Vec<String>,

@@ -8,6 +8,7 @@ use skep_event::{Command, Event, Summary};
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{self, Accounts};
 use skep_exec::fleet;
+use skep_wait::stop::must_finish;
 
 use skep_gate::{Allowed, Decision, Difference, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
@@ -240,6 +241,8 @@ impl<'a> Workflow<'a> {
     }
 
     async fn close(mut self, code: Option<u8>) -> u8 {
+        // After a stop, the user still has to learn what is left.
+        let _summary = must_finish();
         // A reboot is the advice for blocked overlay networks.
         let mut still_due = Vec::new();
         if self.run.policy.retries_network && self.is_well() {

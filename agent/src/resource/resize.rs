@@ -53,7 +53,9 @@ impl Pending {
         let is_wanted_by =
             |target| host.path(format!("{}/{target}.wants/{UNIT}", systemd::UNITS)).is_symlink();
         let is_enabled = TARGETS.into_iter().any(is_wanted_by);
-        if is_enabled && is_at_work(host) {
+        // If systemd does not answer, the sizes decide.
+        let state = is_enabled.then(|| systemd::property(host, UNIT, "ActiveState").unwrap_or_default());
+        if is_enabled && (exists(REKEYING) || state.as_deref() == Some("activating")) {
             return Some(Self::End);
         }
         if exists(FORBIDDEN) {
@@ -62,14 +64,9 @@ impl Pending {
         if exists(NEEDS_REBOOT) {
             return Some(Self::Reboot);
         }
-        let has_failed = is_enabled && SmallRoot::read(host).is_some();
+        let has_failed = state.is_some_and(|state| state == "failed" || SmallRoot::read(host).is_some());
         (exists(DEFERRED) || has_failed).then_some(Self::Start)
     }
-}
-
-fn is_at_work(host: &Host) -> bool {
-    host.path(REKEYING).exists()
-        || systemd::property(host, UNIT, "ActiveState").is_ok_and(|it| it == "activating")
 }
 
 /// Does all of the resize that needs no reboot.
@@ -157,8 +154,8 @@ mod tests {
         symlink("/nowhere", host.path(format!("/etc/systemd/system/multi-user.target.wants/{UNIT}")))
             .unwrap();
         // With the file `busy`, the service is at work for one more check.
-        let show =
-            "if rm busy 2>/dev/null; then echo ActiveState=activating; else echo ActiveState=active; fi";
+        let show = "if rm busy 2>/dev/null; then echo ActiveState=activating; elif [ -e failed ]; then echo ActiveState=failed; \
+ else echo ActiveState=active; fi";
         program(
             &host,
             "systemctl",
@@ -175,6 +172,8 @@ mod tests {
             (&[DEFERRED, FORBIDDEN], None),
             (&[NEEDS_REBOOT], Some(Pending::Reboot)),
             (&[NEEDS_REBOOT, "busy"], Some(Pending::End)),
+            (&["failed"], Some(Pending::Start)),
+            (&["failed", FORBIDDEN], None),
             (&[REKEYING], Some(Pending::End)),
         ] {
             assert_eq!(Pending::read(&board(files, ":").1), pending, "{files:?}");

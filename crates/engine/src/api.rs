@@ -17,6 +17,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
+use skep_wait::stop;
 
 use super::error::redact;
 use super::pipeline::{Answer, Answers};
@@ -155,7 +156,11 @@ impl Api {
         request: BollardRequest,
         is_expected: fn(&StatusCode) -> bool,
     ) -> Result<Response<Incoming>, Error> {
-        let answer = self.limits.request(doing, Arc::clone(&self.relay).request(request)).await?;
+        let only_reads = request.method() == Method::GET;
+        let answer = tokio::select! {
+            answer = self.limits.request(doing, Arc::clone(&self.relay).request(request)) => answer?,
+            never = stop::slow_answer(), if only_reads => match never {},
+        };
         if is_expected(&answer.status()) {
             return Ok(answer);
         }

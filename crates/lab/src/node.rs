@@ -149,7 +149,11 @@ impl<'a> Unit<'a> {
         let network = interfaces("host0", self.address(), gateway(&self.state.subnet));
         self.place("etc/network/interfaces", &network)?;
         for home in ["root", "home/pi"] {
-            self.authorize(home, authorized_key)?;
+            // The overlay marks a home that the node has deleted with a device file.
+            let is_deleted = self.upper(home).metadata().is_ok_and(|there| !there.is_dir());
+            if !is_deleted {
+                self.authorize(home, authorized_key)?;
+            }
         }
         self.make_host_key()
     }

@@ -3,7 +3,8 @@
 //! A wait does not report the stop to its caller, which would take it for an expired limit. The [scope](Stop::scope) around it
 //! ends as a whole.
 
-use std::future::poll_fn;
+use std::convert::Infallible;
+use std::future::{pending, poll_fn};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -14,6 +15,9 @@ use tokio::sync::watch;
 
 /// After a stop, work has this long to end by itself, with a report of its own.
 const GRACE: Duration = Duration::from_secs(1);
+
+/// An answer that takes longer is waited for.
+const SLOW: Duration = Duration::from_secs(1);
 
 tokio::task_local! {
     static SCOPE: Scope;
@@ -111,6 +115,13 @@ pub fn waiting() -> Activity {
     Activity::begin(|scope| &scope.waits)
 }
 
+/// Runs beside a request that only reads, and marks it as a wait once it takes long. Quick ones serve the report after a stop.
+pub async fn slow_answer() -> Infallible {
+    tokio::time::sleep(SLOW).await;
+    let _waiting = waiting();
+    pending().await
+}
+
 /// Marks a change that a stop must not cut short, although it has waits.
 pub fn must_finish() -> Activity {
     Activity::begin(|scope| &scope.changes)
@@ -161,6 +172,20 @@ mod tests {
             sleep(HOUR).await;
         };
         assert_eq!(stopped_during(silent_server).await, (Err(Stopped), 1));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn quick_answers_are_not_waits() {
+        let answers = async |time| {
+            for _ in 0..20 {
+                tokio::select! {
+                    () = sleep(time) => {}
+                    never = slow_answer() => match never {},
+                }
+            }
+        };
+        assert_eq!(stopped_during(answers(SLOW / 2)).await, (Ok(()), 5));
+        assert_eq!(stopped_during(answers(HOUR)).await, (Err(Stopped), 1));
     }
 
     #[tokio::test(start_paused = true)]

@@ -5,6 +5,8 @@
 
 use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, poll};
@@ -12,13 +14,24 @@ use nix::sys::signal::{Signal, raise};
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 use nix::unistd::read;
 use secrecy::{SecretSlice, SecretString};
-use skep_wait::stop::Stop;
+use skep_agent::host::locked;
 
 const CTRL_C: u8 = 0x03;
 const CTRL_D: u8 = 0x04;
 const CTRL_H: u8 = 0x08;
 const CTRL_U: u8 = 0x15;
 const DELETE: u8 = 0x7f;
+
+/// Locked while a question has the terminal.
+static TERMINAL: Mutex<()> = Mutex::new(());
+
+static IS_CALLED_OFF: AtomicBool = AtomicBool::new(false);
+
+/// Ends the open question and all later ones. Returns when the terminal is as it was.
+pub(crate) fn call_off() {
+    IS_CALLED_OFF.store(true, Ordering::Relaxed);
+    drop(locked(&TERMINAL));
+}
 
 /// Shows `prompt` on `screen`, and reads an answer from `terminal`. With `echo`, the answer is shown while the user
 /// types it.
@@ -33,6 +46,10 @@ pub(crate) fn read_line(
     prompt: &str,
     echo: bool,
 ) -> io::Result<Option<SecretString>> {
+    let _terminal = locked(&TERMINAL);
+    if IS_CALLED_OFF.load(Ordering::Relaxed) {
+        return Ok(None);
+    }
     let raw = Raw::enter(terminal)?;
     write!(screen, "{prompt}")?;
     screen.flush()?;
@@ -97,15 +114,14 @@ fn text(bytes: Vec<u8>) -> Option<SecretString> {
     std::str::from_utf8(bytes).ok().map(SecretString::from)
 }
 
-/// How often a question checks whether SIGTERM has stopped the run.
-const STOP_CHECK_MS: u8 = 200;
+/// How often a question checks whether it is called off.
+const STOP_CHECK_MS: u8 = 50;
 
 struct Keys<'a, T>(&'a T);
 
 impl<T: AsFd> Read for Keys<'_, T> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let stop = Stop::current();
-        while !stop.is_asked() {
+        while !IS_CALLED_OFF.load(Ordering::Relaxed) {
             match poll(&mut [PollFd::new(self.0.as_fd(), PollFlags::POLLIN)], STOP_CHECK_MS) {
                 Ok(0) | Err(Errno::EINTR) => {}
                 _ => return Ok(read(self.0, buffer)?),

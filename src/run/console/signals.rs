@@ -4,6 +4,7 @@ use skep_event::{Event, Sink};
 use skep_wait::stop::Stop;
 use tokio::signal::unix::{SignalKind, signal};
 
+use super::hidden_input;
 use crate::run::exit;
 
 /// The first signal asks to stop: skep finishes the current steps and starts no others. The second signal ends the
@@ -20,6 +21,8 @@ pub(crate) fn listen(stop: Stop, sink: Sink) {
     };
     tokio::spawn(async move {
         next_signal().await;
+        // A question holds up the output, and must not leave the terminal without echo if the process ends.
+        hidden_input::call_off();
         stop.ask();
         sink(Event::Stopping);
         next_signal().await;

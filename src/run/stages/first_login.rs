@@ -34,8 +34,10 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
         return Outcome::FAILED;
     }
     let Ok(result) = flow.run.stop.scope(carry_out(&flow.run, &plan, &mut flow.fleet)).await else {
-        let stopped =
-            |(_, step): (_, &Step)| (step.node.clone(), Account { stopped: true, ..Account::default() });
+        // Each may have its key and another password by now.
+        let stopped = |(_, step): (_, &Step)| {
+            (step.node.clone(), Account { changed: 1, stopped: true, ..Account::default() })
+        };
         flow.accounts = plan.steps().map(stopped).collect();
         return Outcome::Halted(Halt::Declined);
     };

@@ -56,7 +56,9 @@ pub(crate) async fn offer<'a>(flow: &mut Workflow<'a>, changed: &'a OnceLock<Inv
 async fn ask_and_write(connections: Connections<'_>) -> Result<Option<(Vec<NodeName>, Inventory)>, Failure> {
     let run = connections.run;
     let view = connections.view();
-    let boards: Vec<_> = open_hosts::left_open(&view).into_iter().filter(OpenHost::is_fresh).collect();
+    let mut boards: Vec<_> = open_hosts::left_open(&view).into_iter().filter(OpenHost::is_fresh).collect();
+    // A plan installs no key.
+    boards.retain(|board| !(board.lacks_key() && run.policy.only_plans));
     // After a change, an old copy of the inventory would look like the newest one.
     if boards.is_empty() || old_inventory::doubt(&view).is_some() {
         return Ok(None);
@@ -71,6 +73,10 @@ async fn ask_and_write(connections: Connections<'_>) -> Result<Option<(Vec<NodeN
     if run.stop.is_asked() || !ask::confirm(&run.reporter, &question(run, &boards)) {
         return Ok(None);
     }
+    for board in boards.iter().filter(|board| board.lacks_key()) {
+        let session = &connections.fleet.sessions[&board.node.name];
+        session.install_keys(&run.identities).await.map_err(Failure::failed)?;
+    }
     run.note(change.write()?);
     let nodes: Vec<NodeName> = boards.iter().map(|board| board.node.name.clone()).collect();
     run.note(&format!("wrote `first_login` for {} to {}", list(&nodes), run.common.inventory.display()));
@@ -83,7 +89,9 @@ async fn ask_and_write(connections: Connections<'_>) -> Result<Option<(Vec<NodeN
 
 /// Fails if a board needs a key, and the user has none and wants none. With `first_login`, skep could not log in then.
 async fn ensure_key(run: &Run<'_>, boards: &[OpenHost<'_>]) -> Result<(), Failure> {
-    for board in boards.iter().filter(|board| board.login == Some(PasswordLogin::Armbian)) {
+    for board in
+        boards.iter().filter(|board| board.login == Some(PasswordLogin::Armbian) || board.lacks_key())
+    {
         if !ssh_key::can_be_installed(board.node).await {
             let why = format!("{} is freshly flashed, and its first login needs a key file", board.node.name);
             run.reporter.pause(|| ssh_key::offer(run.common, &why));

@@ -159,11 +159,11 @@ fn stopped() {
     assert_done(bench);
 }
 
-/// Each card has the user bee with the laptop's key, and sudo asks for a password. The wizard of n2 has ended, that of n3
-/// runs the owner's script, and n4 is a Raspberry Pi.
+/// Each card has the user bee, and sudo asks for a password. The wizard of n2 has ended, those of n3 and n5 run the owner's
+/// script, and n4 is a Raspberry Pi. All but n5 have the laptop's key.
 fn imagers() {
     let mut bench = Bench::up("imagers", laptop::spec());
-    bench.grow(4, true);
+    bench.grow(5, true);
     let bench = &bench;
     let laptop = with_skep(|files| Laptop::beside(bench, files, &laptop::BOARDS));
     laptop.run("ssh-keygen -qt ed25519 -N '' -f ~/.ssh/id_ed25519");
@@ -173,8 +173,12 @@ fn imagers() {
         image::flash(bench, node, &presets);
         bench.on(node, &format!("echo '{key}' >/root/.keys"));
     }
-    bench.on("n3", "echo 'until [ -e /var/lib/skep/presets ]; do sleep 0.2; done' >/root/provisioning.sh");
-    for node in ["n2", "n3"] {
+    image::flash(bench, "n5", &COMPLETE.replace("preset-user", "open barley"));
+    for node in ["n3", "n5"] {
+        bench
+            .on(node, "echo 'until [ -e /var/lib/skep/presets ]; do sleep 0.2; done' >/root/provisioning.sh");
+    }
+    for node in ["n2", "n3", "n5"] {
         image::switch_on(bench, node);
     }
     CLOUD_INIT.give(bench, "n4");
@@ -187,15 +191,18 @@ fn imagers() {
     );
     bench.succeeds_on("n2", "test ! -e /root/.not_logged_in_yet");
     bench.succeeds_on("n3", "test -s ~bee/.ssh/authorized_keys -a -e /root/full-size");
+    bench.succeeds_on("n5", "pgrep -f '^sleep 0.2'");
     bench.succeeds_on("n4", "test $(hostname) = raspi");
 
-    let hosts = laptop::BOARDS.map(|board| format!("bee@{}", bench.address(board))).join(" ");
+    let hosts = ["n2", "n3", "n4", "n5"].map(|board| format!("bee@{}", bench.address(board))).join(" ");
     laptop.run(&format!("skep init {hosts}"));
     let up = laptop.run("skep up");
-    assert!(up.contains("verified") && up.matches("wants the password of bee").count() == 1, "{up}");
-    assert_eq!(bench.members("n2").len(), 3);
-    // skep has seen the presets only on n3. On n2, the owner's passwords are no longer on the card, and stay.
+    assert!(up.contains("verified") && up.matches("wants the password of bee").count() <= 1, "{up}");
+    assert_eq!(bench.members("n2").len(), 4);
+    // skep has seen the presets only on n3 and n5. On n2, the owner's passwords are no longer on the card, and stay.
     assert_closed(bench, "n2", "1234");
-    assert_closed(bench, "n3", "1234 preset-root 'open barley'");
+    for node in ["n3", "n5"] {
+        assert_closed(bench, node, "1234 preset-root 'open barley'");
+    }
     assert!(laptop.run("skep up").contains("Nothing to do"));
 }

@@ -198,7 +198,11 @@ impl<'a> Laptop<'a> {
         let (mut seen, mut piece) = (Vec::new(), [0; 4096]);
         while let Ok(length @ 1..) = screen.read(&mut piece) {
             seen.extend(&piece[..length]);
-            let end = without_colours(&seen[seen.len().saturating_sub(80)..]);
+            let end = without_colours(&seen[seen.len().saturating_sub(120)..]);
+            if end.contains("Password of bee") && end.ends_with("): ") {
+                writeln!(keyboard, "open barley").expect("the terminal is open");
+                continue;
+            }
             if let Some((_, answer)) = answers.iter().find(|(question, _)| end.ends_with(question)) {
                 writeln!(keyboard, "{answer}").expect("the terminal is open");
             }

@@ -7,7 +7,7 @@
 
 mod command;
 mod halfway;
-mod keys;
+pub(super) mod keys;
 pub mod password;
 mod replace;
 mod settle;

@@ -5,11 +5,11 @@ use skep_agent::first_login::passwords::OTHER_IMAGES;
 use skep_agent::host::Fault;
 use skep_inventory::model::Node;
 use skep_plan::cluster::open_hosts::PasswordLogin;
-use skep_ssh::{SshConfig, Target};
+use skep_ssh::{Identities, SshConfig, Target};
 
 use super::connect::given;
-use super::first_login::own_host_keys;
 use super::first_login::password::ARMBIAN;
+use super::first_login::{keys, own_host_keys};
 use super::session::HostSession;
 
 /// How skep first logged in to a host.
@@ -45,6 +45,13 @@ impl HostSession {
     /// None if no password was needed.
     pub fn password_login(&self) -> Option<PasswordLogin> {
         self.shared.first_contact.get()?.password_login
+    }
+
+    /// Lets the user's keys open the account that this session has logged in to.
+    pub async fn install_keys(&self, identities: &Identities) -> Result<(), Fault> {
+        let files = self.shared.target.get().map(|target| &target.keys[..]).unwrap_or_default();
+        let link = self.shared.link();
+        keys::install(&*link.launcher.remote, self.node(), &identities.public_lines(files)).await
     }
 
     /// Waits until a board has made its own host keys. If skep has recorded the image's key, replaces it by these. They

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join};
 use secrecy::SecretString;
 use skep_agent::facts::Facts;
 use skep_agent::facts::inspection::{Wanted, nfs};
@@ -16,6 +16,7 @@ use skep_agent::resource::{Key, Observed, Progress};
 use skep_agent::wire::{Answer, Body};
 use skep_inventory::model::NodeName;
 use skep_ssh::Target;
+use skep_wait::stop;
 use tokio::io::Join;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -201,7 +202,10 @@ impl HostSession {
 
     async fn ask(&self, body: Body) -> Result<Survey, SessionError> {
         // The clock is asked first and separately, since a survey takes too long for a comparison of clocks.
-        let (clock, survey) = tokio::join!(self.compare_clocks(), self.request(body, |_| ()));
+        let (clock, survey) = tokio::select! {
+            both = join(self.compare_clocks(), self.request(body, |_| ())) => both,
+            never = stop::slow_answer() => match never {},
+        };
         let (clock_offset_ms, clock_uncertainty_ms) = clock?;
         match survey? {
             Answer::Survey { facts, observed } => Ok(Survey {

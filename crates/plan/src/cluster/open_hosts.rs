@@ -95,11 +95,15 @@ impl<'a> OpenHost<'a> {
         let is_recognised = match self.login {
             Some(PasswordLogin::Armbian) => true,
             Some(PasswordLogin::OtherImage) => false,
-            // A first login does not ask for a password.
-            Some(PasswordLogin::Chosen) => has_new_image && login.password.is_some(),
-            None => has_new_image,
+            Some(PasswordLogin::Chosen) | None => has_new_image,
         };
         is_recognised && first_login.is_none() && !login.is_this_computer
+    }
+
+    /// Whether only a password of its owner opens it, which the user has typed. A first login asks for none, so the key has
+    /// to be installed over this connection, when the user accepts the offer.
+    pub fn lacks_key(&self) -> bool {
+        self.login == Some(PasswordLogin::Chosen) && self.node.login.password.is_none()
     }
 
     /// The line for the node in the inventory.
@@ -123,7 +127,9 @@ impl<'a> OpenHost<'a> {
     /// Says why the host is open, and what closes it.
     pub fn finding(&self, view: &ClusterView<'_>) -> Finding {
         let (name, file) = (&self.node.name, view.inventory.path.display());
-        let help = if self.is_fresh() || needs_keys(view, name) {
+        let help = if self.is_fresh() && self.lacks_key() {
+            "run `skep up` without `--yes`, and accept the first login: it installs your key and closes the consoles".to_owned()
+        } else if self.is_fresh() || needs_keys(view, name) {
             let add = format!("add `{}` to {name} in {file} and ", self.line());
             let add = if self.node.first_login.is_none() { &add } else { "" };
             format!("{add}run `skep up`: it installs your key, replaces the password and closes the consoles")
@@ -161,16 +167,17 @@ mod tests {
     #[test]
     fn each_open_host_has_an_error_and_advice_that_locks_nobody_out() {
         let add = Some("add `first_login: {}` to n1 in cluster.yml");
+        let accept = Some("run `skep up` without `--yes`");
         for (login, marker, console, help) in [
             (None, false, false, None),
             (Some(Chosen), false, false, None),
             (Some(Armbian), true, true, add),
             (Some(Armbian), false, false, add),
             (None, true, false, add),
-            (Some(Chosen), true, false, Some("log in to n1 as root")),
+            (Some(Chosen), true, false, accept),
             (Some(OtherImage), false, false, Some("set another password")),
             (None, false, true, add),
-            (Some(Chosen), false, true, Some("`skep audit --limit n1`")),
+            (Some(Chosen), false, true, accept),
         ] {
             let world = board(login, marker, console);
             let (view, case) = (world.view(), format!("{login:?} {marker} {console}"));
@@ -180,7 +187,11 @@ mod tests {
                 found.iter().zip(help).all(|(it, help)| it.help().starts_with(help)),
                 "{case}: {found:?}"
             );
-            assert_eq!(left_open(&view).iter().any(OpenHost::is_fresh), help == add, "{case}");
+            assert_eq!(
+                left_open(&view).iter().any(OpenHost::is_fresh),
+                help == add || help == accept,
+                "{case}"
+            );
         }
     }
 

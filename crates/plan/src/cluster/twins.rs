@@ -150,7 +150,7 @@ impl Identity {
         self.lasting(view).into_iter().map(move |Duplicates { value, nodes, mut help }| {
             if self == Self::Hostname && nodes.iter().all(|node| fresh.contains(node)) {
                 help = format!(
-                    "the first login gives each its name: add `{FIRST_LOGIN}` to them in the inventory"
+                    "the first login gives each its name: accept it in `skep up`, or add `{FIRST_LOGIN}` to them in the inventory"
                 );
             }
             Finding::new(&nodes, format!("{} have the same {}, {value}", list(&nodes), self.name()), help)

@@ -2,9 +2,10 @@
 
 use skep_agent::host::Fault;
 use skep_inventory::model::NodeName;
-use skep_ssh::Session;
+use tokio::io::AsyncWriteExt;
 
 use super::command;
+use crate::fleet::remote::{Channel, Remote};
 
 /// Reads keys, one per line, and adds those that are missing. The file is complete before it gets its name.
 const INSTALL: &str = "sh -c 'set -e; umask 077; cd; mkdir -p .ssh; cd .ssh; \
@@ -15,11 +16,26 @@ const INSTALL: &str = "sh -c 'set -e; umask 077; cd; mkdir -p .ssh; cd .ssh; \
      mv .skep-keys authorized_keys; sync'";
 
 /// Allows logins as the session's user with these keys.
-pub(super) async fn install(session: &Session, node: &NodeName, lines: &[String]) -> Result<(), Fault> {
-    let input: String = lines.iter().flat_map(|line| [line, "\n"]).collect();
-    let output = command::run(session, "installing keys", INSTALL, input.as_bytes()).await;
-    let output = output.map_err(|error| Fault::new(node, error))?;
-    let cause = format!("the keys could not be installed: {}", output.stderr.trim());
-    let fault = Fault::new(node, cause).help("look at `df -h` and `ls -ld ~ ~/.ssh` there");
-    if output.status.success() { Ok(()) } else { Err(fault) }
+pub(in crate::fleet) async fn install(
+    remote: &dyn Remote,
+    node: &NodeName,
+    lines: &[String],
+) -> Result<(), Fault> {
+    let keys: String = lines.iter().flat_map(|line| [line, "\n"]).collect();
+    let run = async {
+        let Channel { mut input, mut output, mut exit } = remote.exec(INSTALL).await?;
+        // How the command has ended says more than a broken pipe.
+        let _ = input.write_all(keys.as_bytes()).await;
+        let _ = input.shutdown().await;
+        // The start-up files of the shell may print something.
+        let _ = tokio::io::copy(&mut output, &mut tokio::io::sink()).await;
+        exit.wait().await
+    };
+    let status = command::within(command::LIMIT, "installing keys", run).await;
+    let status = status.map_err(|error| Fault::new(node, error))?;
+    if status.code == Some(0) {
+        return Ok(());
+    }
+    let cause = format!("the keys could not be installed: {}", status.stderr.trim());
+    Err(Fault::new(node, cause).help("look at `df -h` and `ls -ld ~ ~/.ssh` there"))
 }
