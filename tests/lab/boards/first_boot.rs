@@ -91,14 +91,31 @@ fn with_presets() {
     let bench = &Bench::with_engine("presets", 2);
     boards(bench, &[COMPLETE, PARTIAL]);
     for node in ["n1", "n2"] {
-        // It lasts until skep has seen the presets, and needs the room of the whole card.
+        // It lasts until skep waits for it, and needs the room of the whole card.
         let script = "echo begins $PRESET_USER_NAME $(ls /root/full-size) >>/root/provisioned
-            until [ -e /var/lib/skep/presets ]; do sleep 0.2; done; sleep 3; echo ends >>/root/provisioned";
+            until [ -e /run/go-on ]; do sleep 0.2; done; echo ends >>/root/provisioned";
         bench.on(node, &format!("echo '{script}' >/root/provisioning.sh"));
         image::switch_on(bench, node);
     }
     await_question(bench, "n2");
-    bench.skep(&UP).exits(0).prints("waiting up to 900 s for Armbian's first-login wizard").never("preset-");
+    bench.succeeds_on("n1", "test -e /root/provisioned");
+    let mut up = bench.start(&UP);
+    let mut events = String::new();
+    let mut awaited = Vec::new();
+    for line in BufReader::new(up.stdout.take().unwrap()).lines().map_while(Result::ok) {
+        let event: Value = serde_json::from_str(&line).unwrap();
+        let text = event["progress"]["text"].as_str().unwrap_or_default();
+        if let Some(what) = text.strip_prefix("waiting up to 900 s for ") {
+            let node = event["node"].as_str().unwrap();
+            bench.on(node, "touch /run/go-on");
+            awaited.push(format!("{node} {what}"));
+        }
+        events += &line;
+    }
+    assert!(up.wait().unwrap().success() && !events.contains("preset-"), "{events}");
+    awaited.sort();
+    awaited.dedup();
+    assert_eq!(awaited, ["n1 Armbian's first-login wizard", "n2 /root/provisioning.sh"]);
     for node in ["n1", "n2"] {
         assert_eq!(bench.on(node, "cat /root/provisioned"), "begins bee /root/full-size\nends\n", "{node}");
         bench.on(node, "! grep -rqE 'preset-(root|user)' /root /var/lib/skep/[!a]*");
@@ -142,6 +159,7 @@ fn stopped() {
     boards(bench, &[COMPLETE]);
     bench.on("n1", "echo 'until [ -e /run/go-on ]; do sleep 0.2; done' >/root/provisioning.sh");
     image::switch_on(bench, "n1");
+    bench.succeeds_on("n1", "pgrep -f '^sleep 0.2'");
     for signal in [Signal::SIGINT, Signal::SIGTERM] {
         let mut up = bench.start(&UP);
         let mut lines = BufReader::new(up.stdout.take().unwrap()).lines().map_while(Result::ok);

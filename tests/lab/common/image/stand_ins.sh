@@ -25,8 +25,9 @@ echo 'Create root password:'
 while :; do sleep 1; done
 END
 chmod 755 ./*
+# armbian-common sets a search path of its own.
 # shellcheck disable=SC2016
-echo 'PATH=/usr/lib/stand-ins:$PATH' >/etc/profile.d/00-stand-ins.sh
+echo 'PATH=/usr/lib/stand-ins:$PATH' | tee /etc/profile.d/00-stand-ins.sh >>/usr/lib/armbian/armbian-common
 printf '[Service]\nEnvironment=PATH=/usr/lib/stand-ins:/usr/sbin:/usr/bin\n' >/etc/systemd/system/armbian-firstrun.service.d/lab.conf
 printf '[Service]\nExecStart=/usr/lib/stand-ins/armbian-firstrun-gui\nRestart=always\n' >/etc/systemd/system/armbian-firstrun-gui.service
 
