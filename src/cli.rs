@@ -45,7 +45,7 @@ use skep_view::report::Printer;
 use skep_wait::stop::{Stop, Stopped};
 
 use crate::run::commands::power;
-use crate::run::console::log;
+use crate::run::console::{hidden_input, log};
 use crate::run::exit;
 use crate::run::failure::Failure;
 
@@ -65,6 +65,8 @@ pub fn main() -> ExitCode {
         let ended = runtime.block_on(Stop::default().scope(run(arguments)));
         // Tasks that wait for a prompt or a dead host must not keep the process running.
         runtime.shutdown_background();
+        // An open question must not leave the terminal without echo.
+        hidden_input::call_off();
         ended.unwrap_or_else(|Stopped| {
             Err(Failure::failed("stopped").help("run the command again to continue"))
         })

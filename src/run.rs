@@ -248,8 +248,10 @@ impl<'a> Run<'a> {
     /// Fails if skep cannot try any host, or if the user asks to stop.
     pub(crate) async fn observe(&self, lock: bool) -> Result<Fleet, Failure> {
         tokio::select! {
-            fleet = self.look(lock) => fleet,
+            // A stop ends the question for a password, which would look like a refused login.
+            biased;
             () = self.stop.asked() => Err(Failure::failed("stopped before anything was changed")),
+            fleet = self.look(lock) => fleet,
         }
     }
 

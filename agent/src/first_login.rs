@@ -9,6 +9,8 @@ mod wizard;
 
 use serde::{Deserialize, Serialize};
 
+pub use presets::KEPT as KEPT_PRESETS;
+
 use crate::host::{Fault, Host};
 use crate::resource::{Progress, resize};
 

@@ -44,9 +44,12 @@ pub(super) async fn run(common: &Common, arguments: &Init) -> Result<u8, Failure
     let schema_path = write(path, &text)?;
     let printer = common.printer();
     printer.note(&format!("wrote {} and {}", path.display(), schema_path.display()));
+    let is_preset = |host: &HostArg| host.user.as_deref().is_some_and(|user| user != "root");
+    let has_presets = !arguments.hosts.is_empty() && arguments.hosts.iter().all(is_preset);
+    let password = if has_presets { String::new() } else { format!(": root's password is {ARMBIAN}") };
     printer.note(&format!(
-        "for freshly flashed Armbian boards, `skep up` offers the first login: root's password is {ARMBIAN}; \
-         without a terminal, add `{FIRST_LOGIN}` to `defaults`"
+        "for freshly flashed Armbian boards, `skep up` offers the first login{password}; without a terminal, add \
+         `{FIRST_LOGIN}` to `defaults`"
     ));
     printer.note("check the inventory, then run `skep plan`");
     Ok(exit::OK)

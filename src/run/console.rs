@@ -4,7 +4,7 @@ pub(crate) mod ask;
 pub(crate) mod candidates;
 pub(super) mod dialogue;
 pub(crate) mod file_warnings;
-pub(super) mod hidden_input;
+pub(crate) mod hidden_input;
 pub(crate) mod log;
 pub(super) mod own_texts;
 pub(crate) mod shared_reporter;

@@ -20,10 +20,11 @@ pub(crate) fn trials() -> Vec<Test> {
 /// The image's password: not Armbian's own, so that it is asked for.
 const IMAGE: &str = "open-sesame-4711";
 
-/// Makes a machine what a flashed card is, after `armbian.sh`: one name, one password that has to be changed, no keys, and a
-/// file system that fills the card only after the next boot.
+/// Makes a machine what a flashed card is, after `armbian.sh`: one name, one password that has to be changed, no keys, a
+/// file system that fills the card after the next boot only, and in that boot no memory controller.
 const FLASH: &str = "echo root:IMAGE | chpasswd; chage -d 0 root; touch /run/resize2fs-reboot /run/go-on
 echo board >/etc/hostname; hostname board
+sed -i 's/^extraargs=.*/& cgroup_disable=memory/' /boot/armbianEnv.txt
 printf 'PermitRootLogin yes\nPasswordAuthentication yes\n' >/etc/ssh/sshd_config.d/50-image.conf
 rm -r /root/.ssh; sync; systemctl restart ssh; systemctl start --no-block armbian-firstrun";
 
@@ -54,11 +55,6 @@ fn board() {
 }
 
 fn flash(bench: &Bench) {
-    let boot = bench.on("n2", "cat /proc/sys/kernel/random/boot_id");
-    bench.on("n2", "sed -i 's/^extraargs=.*/& cgroup_disable=memory/' /boot/armbianEnv.txt; sync");
-    bench.lab().stop_node("n2").expect("the board is switched off");
-    bench.lab().start_node("n2").expect("the board boots without the memory controller");
-    assert_ne!(bench.on("n2", "cat /proc/sys/kernel/random/boot_id"), boot);
     let script = format!("{}{}", include_str!("../lab/common/armbian.sh"), FLASH.replace("IMAGE", IMAGE));
     bench.on("n2", &script);
     fs::write(bench.file("image"), format!("{IMAGE}\n")).expect("the password is written");
@@ -143,16 +139,16 @@ fn is_a_worker(bench: &Bench) {
     let mut platforms: Vec<_> = platforms.split_whitespace().collect();
     platforms.sort_unstable();
     assert_eq!(platforms, ["aarch64", "x86_64"]);
-    // Each boot has what the file said by then: as it was built, twice as it was flashed, and as skep left it.
+    // Three boots, each with what the file said by then: as it was built, as it was flashed, as skep left it.
     let console =
         fs::read(bench.lab().console("n2").expect("the board is there")).expect("its console is a file");
     let console = String::from_utf8_lossy(&console).into_owned();
     let lines = |what: &str| {
         console.lines().filter(|line| line.contains(what)).map(str::to_owned).collect::<Vec<_>>()
     };
-    assert_eq!(lines("U-Boot 20").len(), 4, "boots");
+    assert_eq!(lines("U-Boot 20").len(), 3, "boots");
     let arguments = lines("Kernel command line: ");
-    let [built, _, flashed, mended] = arguments.as_slice() else { panic!("{arguments:?}") };
+    let [built, flashed, mended] = arguments.as_slice() else { panic!("{arguments:?}") };
     assert!(!built.contains("cgroup_") && flashed.contains("cgroup_disable=memory"), "{arguments:?}");
     assert!(mended.contains("cgroup_enable=memory") && !mended.contains("cgroup_disable"), "{arguments:?}");
     bench.on("n2", "grep -qw memory /sys/fs/cgroup/cgroup.controllers");

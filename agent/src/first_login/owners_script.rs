@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::presets::KEPT;
+use super::presets::{KEPT, Presets};
 use crate::host::{Fault, Host, systemd};
 
 const SCRIPT: &str = "/root/provisioning.sh";
@@ -18,7 +18,7 @@ pub(super) fn exists(host: &Host) -> bool {
 
 /// Notes that no wizard will run the script.
 pub(super) fn take_over(host: &Host) -> Result<(), Fault> {
-    if exists(host) && host.path(KEPT).exists() {
+    if exists(host) && Presets::read(host)?.is_some_and(|presets| presets.are_of_an_owner()) {
         host.write_private(Path::new(DUE), b"")?;
     }
     Ok(())

@@ -8,7 +8,7 @@ use crate::host::{Fault, Host, text};
 use crate::resource::wizard::MARKER;
 
 /// skep's copy of the presets. The wizard removes them, and skep has to know the passwords that were in force.
-pub(super) const KEPT: &str = "/var/lib/skep/presets";
+pub const KEPT: &str = "/var/lib/skep/presets";
 
 /// What the wizard has downloaded from the address in `PRESET_CONFIGURATION`.
 const DOWNLOADED: &str = "/run/armbian-firstlogin-preset.conf";
@@ -30,13 +30,12 @@ pub(super) enum OpenQuestions {
 pub(super) struct Presets(Vec<(String, Vec<u8>)>);
 
 impl Presets {
-    /// Returns None if the marker is gone and skep has no copy.
+    /// Returns None if the marker is gone and skep has no copy of an owner's presets.
     pub(super) fn read(host: &Host) -> Result<Option<Self>, Fault> {
-        let code = match on_the_card(host)? {
-            Some(code) => Some(code),
-            None => host.read(KEPT)?,
-        };
-        Ok(code.as_deref().map(Self::parse))
+        match on_the_card(host)? {
+            Some(code) => Ok(Some(Self::parse(&code))),
+            None => Ok(host.read(KEPT)?.as_deref().map(Self::parse).filter(Self::are_of_an_owner)),
+        }
     }
 
     fn parse(code: &[u8]) -> Self {

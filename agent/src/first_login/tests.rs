@@ -86,6 +86,24 @@ fn only_a_wizard_that_needs_no_person_is_waited_for() {
 }
 
 #[test]
+fn a_wizard_that_starts_long_after_the_boot_gets_time_to_take_its_lock() {
+    let (_root, host) = board(NEW, CREDENTIALS, Console::RunsWizard, 600);
+    let ticks_after_the_boot = 599 * 100;
+    fs::write(host.path("/proc/7/stat"), format!("7 (bash) S 0{} {ticks_after_the_boot} 0", " 0".repeat(17)))
+        .unwrap();
+    assert_eq!(step(&host), Some(Wizard));
+}
+
+#[test]
+fn a_copy_of_the_images_own_settings_counts_as_no_presets() {
+    let (_root, host) = board(OLD, "", Console::RunsWizard, 600);
+    host.remove_file(MARKER).unwrap();
+    host.write_private(KEPT_PRESETS.as_ref(), b"SET_LANG_BASED_ON_LOCATION=n\n").unwrap();
+    fs::write(host.path(OWNERS), "").unwrap();
+    assert_eq!(step(&host), Some(Wizard));
+}
+
+#[test]
 fn the_owners_script_runs_once_if_skep_ends_a_wizard_with_presets() {
     for (presets, runs) in [(PARTIAL, 1), ("SET_LANG_BASED_ON_LOCATION=n\n", 0)] {
         let (_root, host) = board(NEW, presets, Console::RunsWizard, 10);

@@ -26,8 +26,8 @@ const LOCK: &str = "/run/armbian-firstlogin.lock";
 const GUI: &str = "armbian-firstrun-gui";
 const GUI_UNIT: &str = "armbian-firstrun-gui.service";
 
-/// A console has started the wizard this soon after the boot, in milliseconds.
-const CONSOLE_START: i64 = 120_000;
+/// A wizard is at work this soon after the boot, or after its own start, in milliseconds.
+const START_LIMIT: i64 = 120_000;
 
 /// How long a wizard may take to end after a hang-up.
 const HANG_UP_LIMIT: Duration = Duration::from_secs(5);
@@ -61,11 +61,15 @@ fn is_at_work(host: &Host) -> bool {
     }
 }
 
-/// A wizard that has begun removes the automatic logins.
+/// A wizard that has begun holds the lock, and removes the automatic logins.
 fn is_about_to_begin(host: &Host) -> Result<bool, Fault> {
-    let has_just_booted = processes::started_at(host, 1).is_some_and(|boot| unix_ms() - boot < CONSOLE_START);
-    let is_armed = host.path(SCRIPT).exists() && host.path(MARKER).exists();
-    Ok(has_just_booted && is_armed && !autologins(host)?.is_empty())
+    if !host.path(SCRIPT).exists() || !host.path(MARKER).exists() {
+        return Ok(false);
+    }
+    let is_young =
+        |pid| processes::started_at(host, pid).is_some_and(|start| unix_ms() - start < START_LIMIT);
+    let console_may_start_one = is_young(1) && !autologins(host)?.is_empty();
+    Ok(console_may_start_one || processes::all(host).any(|pid| is_wizard(host, pid) && is_young(pid)))
 }
 
 /// An attempt to take the lock could turn away a wizard that starts at that moment.

@@ -145,7 +145,7 @@ fn small_root(subject: &InspectedHost<'_>) -> Option<Finding> {
         }
         Pending::Start | Pending::End => {
             Finding::warning("the file system has yet to grow to the whole SD card")
-                .seen(resize::UNIT, "has not finished")
+                .seen(resize::UNIT, "has yet to succeed")
                 .remedy("run `skep up`")
         }
     };

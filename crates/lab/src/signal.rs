@@ -22,7 +22,7 @@ pub(super) fn require_own_proc(proc: &Path) -> Result<(), String> {
 /// Kills the process with this ID if `is_meant` confirms it. Does nothing if the process has ended.
 pub(super) fn kill_if(pid: u32, is_meant: impl FnOnce() -> bool) -> Result<(), LabError> {
     let dir = Path::new("/proc").join(pid.to_string());
-    // The open folder stands for this one process. If its ID is reused from here on, the signal reaches nobody.
+    // The open folder stands for this one process. If its ID is reused from here on, the signal reaches no other process.
     let killed = File::open(&dir).and_then(|process| if is_meant() { kill(&process) } else { Ok(()) });
     match killed {
         Err(error) if matches!(error.raw_os_error(), Some(nix::libc::ENOENT | nix::libc::ESRCH)) => Ok(()),

@@ -21,9 +21,9 @@ pub(crate) fn listen(stop: Stop, sink: Sink) {
     };
     tokio::spawn(async move {
         next_signal().await;
-        // A question holds up the output, and must not leave the terminal without echo if the process ends.
-        hidden_input::call_off();
         stop.ask();
+        // A question holds up the output.
+        hidden_input::call_off();
         sink(Event::Stopping);
         next_signal().await;
         std::process::exit(exit::INTERRUPTED.into());

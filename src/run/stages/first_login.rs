@@ -5,9 +5,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
+use skep_base::words::list;
 use skep_event::Event;
 use skep_exec::apply::{Account, Accounts, any_failed, millis};
 use skep_exec::fleet;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
 use skep_plan::plan::{self, Action, PhaseName, Plan, Step};
 use skep_view::report::Cue;
 
@@ -34,11 +37,12 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
         return Outcome::FAILED;
     }
     let Ok(result) = flow.run.stop.scope(carry_out(&flow.run, &plan, &mut flow.fleet)).await else {
-        // Each may have its key and another password by now.
-        let stopped = |(_, step): (_, &Step)| {
-            (step.node.clone(), Account { changed: 1, stopped: true, ..Account::default() })
-        };
-        flow.accounts = plan.steps().map(stopped).collect();
+        let nodes = Vec::from_iter(plan.steps().map(|(_, step)| step.node.clone()));
+        let stopped = |node: &NodeName| (node.clone(), Account { stopped: true, ..Account::default() });
+        flow.accounts = nodes.iter().map(stopped).collect();
+        let message =
+            format!("the first login was stopped, so {} may still be open to anybody", list(&nodes));
+        flow.run.warn(&Finding::new(&nodes, message, "run the same command again"));
         return Outcome::Halted(Halt::Declined);
     };
     match result {

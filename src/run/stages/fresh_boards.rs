@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_agent::host::Fault;
 use skep_agent::resource::Progress;
 use skep_base::words::list;
 use skep_event::Event;
@@ -15,6 +16,7 @@ use skep_plan::plan::swarm::old_inventory;
 
 use crate::run::Run;
 use crate::run::console::{ask, ssh_key};
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::nodes::connections::Connections;
@@ -39,9 +41,11 @@ pub(crate) async fn offer<'a>(flow: &mut Workflow<'a>, changed: &'a OnceLock<Inv
     run.inventory = changed.get_or_init(|| inventory);
     (run.file.edit, run.file.state) = (None, history::file_state(&run.common.inventory));
     flow.fleet.history.file.clone_from(&run.file.state);
-    tokio::select! {
-        () = record_own_host_keys(flow, &nodes) => {}
-        () = flow.run.stop.asked() => {}
+    let faults = flow.run.stop.scope(record_own_host_keys(flow, &nodes)).await.unwrap_or_default();
+    if !faults.is_empty() {
+        faults.into_iter().for_each(|fault| flow.run.print_failure(&fault.into()));
+        flow.halt = Some(Halt::Failed);
+        return nodes;
     }
     for node in &nodes {
         if needs_keys(&flow.view(), node) {
@@ -107,37 +111,42 @@ async fn ensure_key(run: &Run<'_>, boards: &[OpenHost<'_>]) -> Result<(), Failur
 fn question(run: &Run<'_>, boards: &[OpenHost<'_>]) -> String {
     let line =
         |board: &OpenHost<'_>| format!("{} is freshly flashed: {}.\n", board.node.name, board.causes());
-    let rename = match boards.iter().all(|board| board.keeps_name) {
-        true => "",
-        false => "\nA board that is not in a swarm gets the name of its node.",
+    let keep_names = boards.iter().all(|board| board.keeps_name);
+    let rename = if keep_names { "" } else { "\nA board that is not in a swarm gets the name of its node." };
+    let steps = if boards.iter().any(OpenHost::has_readable_password) {
+        "installs your SSH key, replaces the image's password with a random one, and closes the consoles."
+    } else {
+        "installs your SSH key and closes the consoles. The passwords that you have preset stay."
     };
     let file = run.common.inventory.display();
-    let what = match run.policy.only_plans {
-        true => format!("Add `first_login` to {file}, so that `skep up` does the first login?"),
-        false => format!("Add `first_login` to {file}, and do the first login?"),
+    let what = if run.policy.only_plans {
+        format!("Add `first_login` to {file}, so that `skep up` does the first login?")
+    } else {
+        format!("Add `first_login` to {file}, and do the first login?")
     };
     format!(
-        "{}The first login installs your SSH key, replaces the image's password with a random one, and closes the consoles.\n\
+        "{}The first login {steps}\n\
          Unless the inventory names a password, SSH then accepts only keys.{rename}\n{what}",
         boards.iter().map(line).collect::<String>()
     )
 }
 
-/// skep may have recorded the host key of the image, which the first boot replaces.
-async fn record_own_host_keys(Workflow { run, fleet, .. }: &Workflow<'_>, nodes: &[NodeName]) {
+/// skep may have recorded the host key of the image, which the first boot replaces. Returns the faults.
+async fn record_own_host_keys(Workflow { run, fleet, .. }: &Workflow<'_>, nodes: &[NodeName]) -> Vec<Fault> {
     let sessions = fleet.sessions.iter().filter(|(node, _)| nodes.contains(node));
     let record = sessions.map(|(node, session)| async move {
         let progress = Progress::text("checking that the first boot is over");
         (run.sink)(Event::StepProgress { node: node.clone(), progress });
-        // If the key has changed, the next login says what to do.
-        if let Err(fault) = session.record_own_host_keys().await {
-            (run.sink)(Event::Retrying { node: node.clone(), cause: fault.cause });
-        }
+        session.record_own_host_keys().await
     });
     let mut record = pin!(join_all(record));
-    // The lines of these nodes have ended, so they show no progress.
-    if tokio::time::timeout(Duration::from_secs(2), &mut record).await.is_err() {
-        run.note("waiting up to five minutes for the end of the first boot, which makes new host keys");
-        record.await;
-    }
+    let results = match tokio::time::timeout(Duration::from_secs(2), &mut record).await {
+        Ok(results) => results,
+        Err(_) => {
+            // The lines of these nodes have ended, so they show no progress.
+            run.note("waiting up to five minutes for the end of the first boot, which makes new host keys");
+            record.await
+        }
+    };
+    results.into_iter().filter_map(Result::err).collect()
 }

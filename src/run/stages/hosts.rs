@@ -1,5 +1,6 @@
 //! The stage with the main plan: packages, engines, shares, backups, and the members of the swarm.
 
+use skep_agent::resource::Change;
 use skep_agent::resource::disk::probe::Block;
 use skep_inventory::hardware::Disk;
 use skep_inventory::model::RebootPolicy;
@@ -7,7 +8,7 @@ use skep_plan::checks::due;
 use skep_plan::cluster::Finding;
 use skep_plan::edit::Touched;
 use skep_plan::plan::swarm::SwarmAction;
-use skep_plan::plan::{self, Plan};
+use skep_plan::plan::{self, Action, Plan};
 use skep_stack::share_trial;
 
 use super::shares::Arrivals;
@@ -157,8 +158,10 @@ fn leads_on(flow: &Workflow<'_>, done: &Plan) -> bool {
     // The firewall closes to a member only after it has left.
     let closes =
         flow.run.inventory.firewall().is_some() && done.swarm_actions().any(|(_, action)| is_removal(action));
+    // The reboot of a resize comes before skep has set the boot files, so the kernel may then lack a controller.
+    let has_resized = done.steps().any(|(_, step)| matches!(step.action, Action::Change(Change::Resize(()))));
     // Only a member whose engine has started is made available again.
-    closes || done.has_cures() || flow.view().membership().has_drained_members()
+    closes || has_resized || done.has_cures() || flow.view().membership().has_drained_members()
 }
 
 /// Asks whether to reboot nodes that need it, if the inventory says so. This comes before the plan, which depends on

@@ -75,7 +75,7 @@ fn whoever_is_at_the_console() {
         image::switch_on(bench, node);
         await_question(bench, node);
     }
-    // Nobody is at n1. Somebody is at the first question of n2, and n3 has a desktop.
+    // No person is at n1. Somebody is at the first question of n2, and n3 has a desktop.
     bench.on("n2", "grep -q 'Create root' /run/console-1 || echo >/run/keys-1");
     bench.succeeds_on("n2", "grep -q 'Create root password' /run/console-1");
     bench.on("n3", "systemctl start armbian-firstrun-gui");
@@ -170,6 +170,7 @@ fn stopped() {
         assert!(rest.iter().filter(|line| line.contains("waiting up to")).count() <= 3, "{rest:#?}");
         let end: Value = serde_json::from_str(rest.last().unwrap()).unwrap();
         assert_eq!(end["summary"]["nodes"][0]["outcome"], "stopped", "{rest:#?}");
+        assert_eq!(end["summary"]["nodes"][0]["changed"], 0, "{rest:#?}");
         assert_eq!(up.wait().unwrap().code(), Some(1));
     }
     bench.on("n1", "touch /run/go-on");

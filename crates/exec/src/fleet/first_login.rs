@@ -70,6 +70,7 @@ impl FirstLoginRun<'_> {
         let lines = self.public_keys()?;
         self.tell("logging in with the image's password");
         let LoggedIn { session, target, by_image_password } = self.log_in().await?;
+        wizard::keep_presets(&session).await;
         self.tell("installing keys");
         keys::install(&session, self.node, &lines).await?;
         let target = match self.replace_root_password().await {

@@ -88,6 +88,11 @@ impl<'a> OpenHost<'a> {
         matches!(self.login, Some(PasswordLogin::Armbian | PasswordLogin::OtherImage))
     }
 
+    /// Whether others can know a password of it: a published one, or one of the presets that are still on its SD card.
+    pub fn has_readable_password(&self) -> bool {
+        self.has_known_password() || self.marker
+    }
+
     /// Whether it is a freshly flashed Armbian board, which [`line`](Self::line) closes without locking the user out.
     pub fn is_fresh(&self) -> bool {
         let Node { first_login, login, .. } = self.node;

@@ -9,7 +9,7 @@ rm -f /etc/systemd/system/{getty,serial-getty}@.service.d/override.conf
 systemctl daemon-reload
 if [ "$PRESET_ROOT_PASSWORD" ]; then
     # skep has logged in with the image's password by then.
-    until [ -s /var/lib/skep/presets ]; do sleep 0.2; done
+    until [ -s /root/.ssh/authorized_keys ]; do sleep 0.2; done
 else
     read -rsp 'Create root password: ' PRESET_ROOT_PASSWORD
 fi

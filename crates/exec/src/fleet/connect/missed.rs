@@ -67,6 +67,10 @@ impl Missed {
                  and run `skep up`, which logs in with the image's password and installs your key",
                 error.help()
             ),
+            (None, _) if error.hangs_up() => format!(
+                "{}. A freshly flashed board does that while it makes its host keys; `--wait 120` waits for it",
+                error.help()
+            ),
             (Some(_), _) if takes_only_keys(error) => format!(
                 "the host takes no passwords: use the key of its first login (`ssh-add FILE`, or `key` in the \
                  inventory), or add your public key to ~{}/.ssh/authorized_keys on its SD card",

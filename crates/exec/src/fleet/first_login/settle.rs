@@ -96,11 +96,25 @@ pub(in crate::fleet) async fn own_host_keys(session: &HostSession) -> Result<Vec
     let mut wait = wait();
     loop {
         let output = session.output_of(LOOK, 64 << 10).await?;
-        let look = FirstBoot::read(&String::from_utf8_lossy(&output)).unwrap_or_default();
-        if look.pending.is_none() || !wait.goes_on().await {
-            return Ok(look.keys);
+        let look = FirstBoot::read(&String::from_utf8_lossy(&output));
+        if let Some(FirstBoot { pending: None, keys }) = look {
+            return Ok(keys);
+        }
+        if !wait.goes_on().await {
+            return Err(overdue(session.node(), look.and_then(|look| look.pending).as_deref()));
         }
     }
+}
+
+/// The fault at the limit of the wait. `unit` is None if the host's last answer was cut short.
+fn overdue(node: &NodeName, unit: Option<&str>) -> Fault {
+    let Some(unit) = unit else {
+        let cause = "it does not report how far its first boot is";
+        return Fault::new(node, cause).help("look at `systemctl list-jobs` there");
+    };
+    let cause = format!("{unit} has not finished within {} s", FIRST_BOOT_LIMIT.as_secs());
+    let more = if unit.starts_with("cloud") { " and `cloud-init status --long`" } else { "" };
+    Fault::new(node, cause).help(format!("see `systemctl status {unit}`{more} there"))
 }
 
 /// Waits until the host has the keys that it keeps, and records the key that it shows. If the host has replaced that
@@ -116,15 +130,12 @@ pub(in crate::fleet) async fn settle(
     let mut wait = wait();
     let mut replaced = 0;
     loop {
-        let overdue = wait.left().is_zero();
+        let is_overdue = wait.left().is_zero();
         let look = match look(&session).await {
             Ok(Some(look)) => look,
             Ok(None) if wait.goes_on().await => continue,
-            Ok(None) => {
-                let cause = "it does not report how far its first boot is";
-                return Err(Fault::new(&node, cause).help("look at `systemctl list-jobs` there"));
-            }
-            Err(ExecError::Lost(_)) if !overdue => {
+            Ok(None) => return Err(overdue(&node, None)),
+            Err(ExecError::Lost(_)) if !is_overdue => {
                 session = connect(target, ssh).await?;
                 continue;
             }
@@ -134,11 +145,7 @@ pub(in crate::fleet) async fn settle(
             wait.set_condition(unit);
             super::tell(sink, &node, &wait.to_string());
             if !wait.goes_on().await {
-                let cause = format!("{unit} has not finished within {} s", FIRST_BOOT_LIMIT.as_secs());
-                let more = if unit.starts_with("cloud") { " and `cloud-init status --long`" } else { "" };
-                return Err(
-                    Fault::new(&node, cause).help(format!("see `systemctl status {unit}`{more} there"))
-                );
+                return Err(overdue(&node, Some(unit)));
             }
             continue;
         }

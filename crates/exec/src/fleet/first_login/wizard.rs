@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use skep_agent::first_login::Awaited;
+use skep_agent::first_login::{Awaited, KEPT_PRESETS};
 use skep_agent::host::Fault;
 use skep_agent::resource::Progress;
+use skep_agent::resource::wizard::MARKER;
 use skep_agent::wire::{Answer, Body};
 use skep_event::Event;
 use skep_ssh::{Session, Target};
@@ -21,6 +22,12 @@ const WIZARD_LIMIT: Duration = Duration::from_secs(900);
 
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_secs(1);
+
+/// Copies the presets at once, because the wizard may remove them before the agent runs. The agent reports all failures later.
+pub(super) async fn keep_presets(session: &Session) {
+    let copy = format!("install -D -m 600 {MARKER} {KEPT_PRESETS}");
+    let _ = command::run(session, "the copy of the presets", &copy, b"").await;
+}
 
 /// Waits until the wizard has worked through its presets. Meanwhile the connection may be lost. Presets can replace
 /// root's keys, so this keeps installing `keys`.

@@ -6,7 +6,7 @@ use super::{CONSOLE, FIRST_BOOT, PRESETS, UP, WARNING, board, first_login_only, 
 use crate::support::Bench;
 
 /// Holds the wizard back until skep is in. Its restart of sshd would wipe the penalties.
-const HELD: &str = "until [ -s /var/lib/skep/presets ]; do sleep 0.2; done\n";
+const HELD: &str = "until [ -s /root/.ssh/authorized_keys ]; do sleep 0.2; done\n";
 
 pub(in crate::boards::first_login) fn stay_below() {
     let bench = board("13");
