@@ -33,6 +33,7 @@ mod volume;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use args::{Arguments, Command};
 use clap::error::ErrorKind;
@@ -40,6 +41,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use help::Detail;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use skep_exec::fleet::locks_released;
 use skep_exec::fleet::this_computer::IS_LINUX;
 use skep_view::report::Printer;
 use skep_wait::stop::{Stop, Stopped};
@@ -62,7 +64,11 @@ pub fn main() -> ExitCode {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(exit::FAILED, format!("cannot start: {error}")));
     let ended = runtime.and_then(|runtime| {
-        let ended = runtime.block_on(Stop::default().scope(run(arguments)));
+        let stop = Stop::default();
+        let ended = runtime.block_on(stop.scope(run(arguments)));
+        // After a stop, a silent host is not waited for. Its agent releases the lock when the connection ends.
+        let limit = if stop.is_asked() { Duration::from_millis(500) } else { Duration::MAX };
+        let _ = runtime.block_on(async { tokio::time::timeout(limit, locks_released()).await });
         // Tasks that wait for a prompt or a dead host must not keep the process running.
         runtime.shutdown_background();
         // An open question must not leave the terminal without echo.

@@ -35,12 +35,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use futures_util::future::join_all;
 use skep_agent::wire::LockOwner;
 use skep_event::{Command, Event, Sink};
-use skep_exec::apply::{Journal, LOG, Sessions, state_dir};
+use skep_exec::apply::{Journal, LOG, state_dir};
 use skep_exec::download::Downloads;
-use skep_exec::fleet::{HostSession, Keyring, Missed, Options, this_computer};
+use skep_exec::fleet::{HostSession, Keyring, Missed, Options, locks_released, this_computer};
 use skep_inventory::Surroundings;
 use skep_inventory::model::{Inventory, Node, NodeName};
 use skep_plan::cluster::{Choices, ClusterView, Finding, Host};
@@ -144,7 +143,9 @@ impl<'a> Run<'a> {
         choices: Choices,
         command: Command,
     ) -> Result<Self, Failure> {
-        Ok(Self { sink: Arc::new(|_| ()), ..Self::new(common, inventory, choices, command, false)? })
+        let mut run = Self::new(common, inventory, choices, command, false)?;
+        run.sink = Arc::new(|_| ());
+        Ok(run)
     }
 
     /// Begins a run whose command prints its own output. Only the journal gets its events.
@@ -153,9 +154,11 @@ impl<'a> Run<'a> {
         inventory: &'a Inventory,
         command: Command,
     ) -> Result<Self, Failure> {
-        let run = Self::quietly(common, inventory, inputs::choices(common, &Default::default()), command)?;
+        let mut run =
+            Self::quietly(common, inventory, inputs::choices(common, &Default::default()), command)?;
         let journal = Journal::begin(&state_dir(), &run.id).map_err(Failure::failed)?;
-        Ok(Self { sink: Arc::new(move |event| journal.record(&event)), ..run }.start(&inventory.nodes, None))
+        run.sink = Arc::new(move |event| journal.record(&event));
+        Ok(run.start(&inventory.nodes, None))
     }
 
     /// Sends the first event, with the nodes that the output shows.
@@ -194,7 +197,7 @@ impl<'a> Run<'a> {
             Some(dialogue) => dialogue.reporter.clone(),
             None => SharedReporter::new(report::reporter(&printer)),
         };
-        reporter.cue(Cue::Accept(inventory.swarm.accepted.clone()));
+        reporter.cue(Cue::Accept(inventory.accepted.clone()));
         let waits = journal.is_some().then(|| {
             let reporter = reporter.clone();
             Listener::new(move |line| _ = reporter.pause(|| printer.note(&line)))
@@ -247,6 +250,8 @@ impl<'a> Run<'a> {
     /// # Errors
     /// Fails if skep cannot try any host, or if the user asks to stop.
     pub(crate) async fn observe(&self, lock: bool) -> Result<Fleet, Failure> {
+        // An earlier run of this command may have had them.
+        locks_released().await;
         tokio::select! {
             // A stop ends the question for a password, which would look like a refused login.
             biased;
@@ -311,12 +316,6 @@ impl<'a> Run<'a> {
         &self.id
     }
 
-    /// Ends the sessions with all hosts.
-    pub(crate) async fn leave(&self, sessions: &Sessions) {
-        self.print_unread();
-        join_all(sessions.values().map(HostSession::finish)).await;
-    }
-
     /// Shows the plan of a stack.
     pub(crate) fn show_stack(&self, plan: &StackPlan) {
         let mut plan = plan.clone();
@@ -361,6 +360,16 @@ impl<'a> Run<'a> {
             history: &fleet.history,
             run: &self.id,
         }
+    }
+}
+
+/// Each run ends here, also after a failure or a stop. Its sessions release their run locks by themselves.
+impl Drop for Run<'_> {
+    fn drop(&mut self) {
+        if self.stop.is_asked() {
+            self.reporter.cue(Cue::Stopped);
+        }
+        self.print_unread();
     }
 }
 

@@ -83,14 +83,10 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
         ["relay", program, arguments @ ..] => relay::run(program, arguments),
         ["holder", words @ ..] => holder::run(host, words),
         ["damaged"] => damage::run(host),
-        ["old-copies"] => old_copies::run(host),
         ["remove-copy", name] => old_copies::remove(host, name),
-        ["projects"] => saved_projects::print(host),
         ["count"] => count::print(host),
         ["note"] => new_folders::run(host),
-        ["held"] => lost::print_held(host),
         ["recheck"] => lost::recheck(host),
-        ["states"] => stored::print(host),
         ["aside", volume] => job::noted(host, "aside", swap::set_aside(host, volume)),
         ["restic", repository, arguments @ ..] => {
             restic(places::SETTINGS).and_then(|restic| restic.hand_over(repository, arguments))

@@ -61,32 +61,24 @@ pub struct Facts {
     /// The Docker engine and its swarm, as the engine reports them.
     pub engine: Engine,
     /// What decides whether the system's engine starts, and which other engines may be in its place.
-    #[serde(default)]
     pub engine_setup: engine::Setup,
     /// The file systems that skep and dpkg write to.
-    #[serde(default)]
     pub storage: Vec<Storage>,
     /// What is left of the resize of an Armbian image's root file system.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resize: Option<resize::Pending>,
     /// What the engine's files say about its membership in a swarm.
-    #[serde(default)]
     pub swarm_files: SwarmFiles,
     /// Mount points whose file system is not mounted.
-    #[serde(default)]
     pub unmounted: Vec<Unmounted>,
     /// What skep wrote for the shares that it mounts.
-    #[serde(default)]
     pub own_mounts: OwnMounts,
     /// The paths below which the host has files from the user's computer.
-    #[serde(default)]
     pub placed: Vec<PathBuf>,
     /// Exports and mounts, if a plan or a status depends on them. An audit has them in its [`Inspection`] instead.
-    #[serde(default)]
     pub shares: Option<Box<inspection::Nfs>>,
     /// Networks and name servers that container networks must not overlap. An audit has them in its [`Inspection`]
     /// instead.
-    #[serde(default)]
     pub surroundings: Surroundings,
     /// What the host has of the backups of volumes. None if they are not set up.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -5,6 +5,7 @@
 #![cfg(any(target_os = "linux", not(test)))]
 
 pub mod backup;
+pub mod call;
 pub mod devices;
 pub mod facts;
 pub mod first_login;

@@ -3,6 +3,7 @@
 //! The agent is not a daemon and opens no port: sshd starts it. Only its cached file stays on the host.
 
 pub mod ask;
+mod calls;
 pub mod data;
 pub mod dial;
 mod eviction;
@@ -40,6 +41,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
     crate::host::forbid_core_dumps();
     let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
     let done = match words[..] {
+        _ if let Some(done) = calls::run(&words.join(" ")) => done,
         ["version"] => Streams::take().and_then(|mut streams| streams.hello()),
         ["serve"] => serve_until_gone(Path::new(lock::PATH)),
         // Tests have their own locks, so that they do not wait for each other.
@@ -49,7 +51,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             let asked = std::env::var("SSH_ORIGINAL_COMMAND").unwrap_or_default();
             limited(&asked.split(' ').skip(1).collect::<Vec<_>>()).unwrap_or_else(look::look)
         }
-        ["backup", word @ ("states" | "held" | "note" | "count" | "damaged" | "old-copies" | "projects")] => {
+        ["backup", word @ ("note" | "count" | "damaged")] => {
             println!("{}", wire::hello());
             return crate::backup::main(&[word]);
         }
@@ -58,8 +60,6 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             address.parse().map_err(io::Error::other).and_then(|it| hand_over::run(verb, it))
         }
         [overlay::COMMAND, ref addresses @ ..] => overlay::run(addresses),
-        [release::COMMAND] => release::run(),
-        [data::COMMAND] => data::run(),
         [project::COMMAND] => {
             umask(Mode::S_IWGRP | Mode::S_IWOTH);
             project::run()

@@ -55,10 +55,8 @@ pub enum Body {
         /// The resources.
         keys: Vec<Key>,
         /// What an audit also wants to know. None if the run is not an audit.
-        #[serde(default)]
         inspect: Option<Wanted>,
         /// What a plan also wants to know about its shares. None if it has no shares.
-        #[serde(default)]
         shares: Option<nfs::Wanted>,
         /// Whether a status also wants to know what the host uses.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -69,7 +67,6 @@ pub enum Body {
         /// The run that takes the lock.
         owner: LockOwner,
         /// What to do if another run holds the lock.
-        #[serde(default)]
         claim: Claim,
     },
     /// Make a change. Needs the run lock.
@@ -77,10 +74,8 @@ pub enum Body {
         /// The change.
         change: Change,
         /// The run's number for this step. With it, the run can ask for the [`Outcome`] over another connection.
-        #[serde(default)]
         step: u64,
         /// What the step does. Other runs show this if they find the run lock held.
-        #[serde(default)]
         title: String,
         /// How apt can download through the controller. None if the host downloads by itself.
         #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use skep_inventory::write_atomically;
+use skep_base::atomic;
 use skep_lab::{Lab, LabUser, Spec};
 
 use crate::cli::plan::{self, Plan};
@@ -92,7 +92,7 @@ async fn serve_page(common: &Common, lab: &Lab, say: &impl Fn(&str)) -> Result<(
     let folder = inventory.with_file_name("page");
     fs::create_dir_all(&folder).map_err(failed)?;
     for (name, text) in PAGE {
-        write_atomically(&folder.join(name), text).map_err(failed)?;
+        atomic::replace(&folder.join(name), text).map_err(failed)?;
     }
     let file = folder.join("page.yml");
     say(&format!("stack deploy page -c {} --resolve-image never --yes", file.display()));
@@ -134,7 +134,7 @@ fn share(lab: &Lab) -> Result<String, Failure> {
     let text = fs::read_to_string(&path).map_err(failed)?;
     if !text.contains("\nshares:") {
         let share = SHARE.replace("NETWORK", &lab.subnet().to_string());
-        write_atomically(&path, &(text + &share)).map_err(failed)?;
+        atomic::replace(&path, &(text + &share)).map_err(failed)?;
     }
     Ok(format!("added a share to {}", path.display()))
 }

@@ -76,7 +76,6 @@ async fn space(common: &Common, command: Command) -> Result<u8, Failure> {
         Command::ImagePrune => code = code.max(prune(&flow, &nodes).await),
         _ => list(&printer, &nodes),
     }
-    flow.connections().leave().await;
     Ok(code)
 }
 

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::Value;
+use skep_base::atomic;
 use skep_exec::fleet::first_login::password::ARMBIAN;
 use skep_import::swarm::Written;
-use skep_inventory::{HostArg, scaffold, schema, write_atomically};
+use skep_inventory::{HostArg, scaffold, schema};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::open_hosts::FIRST_LOGIN;
 use skep_view::report::{Level, finding};
@@ -85,8 +86,8 @@ pub(super) fn write(path: &Path, text: &str) -> Result<PathBuf, Failure> {
         return Err(Failure::usage(message).help("move it away, or keep the inventory in another folder"));
     }
     let written = std::fs::create_dir_all(folder)
-        .and_then(|()| write_atomically(&schema_path, &schema::schema()))
-        .and_then(|()| write_atomically(path, text));
+        .and_then(|()| atomic::replace(&schema_path, &schema::schema()))
+        .and_then(|()| atomic::replace(path, text));
     written.map_err(|error| Failure::new(exit::FAILED, format!("{}: {error}", path.display())))?;
     Ok(schema_path)
 }

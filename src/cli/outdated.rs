@@ -58,7 +58,6 @@ pub(super) async fn run(common: &Common, arguments: &Outdated) -> Result<u8, Fai
     };
     let (mut found, tags) =
         tokio::join!(outdated::find_with(flow.connections(), &manager, &swarm, &projects), ask_for_tags);
-    flow.connections().leave().await;
     found.unknown.extend(unread);
     for (service, image) in std::mem::take(&mut found.pushed) {
         found.images.insert(service, image.name.clone());

@@ -5,7 +5,6 @@ mod status;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use futures_util::future::join_all;
 use hyper::Uri;
 use skep_agent::host::Fault;
 use skep_base::words::{list, typed_word};
@@ -145,7 +144,7 @@ pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
     };
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Serve)?;
     let sessions = control::connect(&run, policy).await;
-    let ended = match command {
+    match command {
         ServeCommand::Status | ServeCommand::Look(_) | ServeCommand::Answer { .. } => {
             status::show(&run, &sessions).await
         }
@@ -156,9 +155,7 @@ pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
         ServeCommand::Pause { services } => pause(&run, services).await,
         ServeCommand::Resume { services } => resume(&run, &sessions, &services).await,
         ServeCommand::Webhook { rotate } => webhook(&run, &sessions, rotate).await,
-    };
-    join_all(sessions.iter().filter_map(|(_, session)| session.as_ref().ok()).map(HostSession::finish)).await;
-    ended
+    }
 }
 
 /// The messages go out where the real ones do: on each serving node, or else on this computer.
@@ -175,7 +172,6 @@ async fn test_notify(common: &Common) -> Result<u8, Failure> {
         let mut deliveries = control::test_messages(&session).await?;
         deliveries.iter_mut().for_each(|delivery| delivery.target += &format!(" from {node}"));
         have_arrived &= messages::print(&deliveries, &printer);
-        session.finish().await;
     }
     Ok(exit::of(have_arrived))
 }
@@ -229,7 +225,7 @@ async fn now(common: &Common, sessions: &Sessions) -> Result<u8, Failure> {
 
 /// Makes each service of the commit's stacks due, also those that the files do not have.
 async fn apply_again(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> {
-    let (session, manager, observed) = manager::connect(run).await?;
+    let (_session, manager, observed) = manager::connect(run).await?;
     let forget = |ledger: &mut Ledger| {
         let differences =
             ledger.differences(&observed).into_iter().filter(|(_, standing)| *standing != Standing::Left);
@@ -250,7 +246,6 @@ async fn apply_again(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> 
     {
         control::look_now(reached(sessions)?[0]).await?;
     }
-    session.finish().await;
     now(run.common, sessions).await
 }
 
@@ -282,7 +277,7 @@ fn names_a_service(run: &Run<'_>, swarm: &SwarmSnapshot, pattern: &str) -> bool 
 }
 
 async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
-    let (session, manager, observed) = manager::connect(run).await?;
+    let (_session, manager, observed) = manager::connect(run).await?;
     let services = patterns(run, &observed, &services)?;
     if let Some(unknown) = services.iter().find(|pattern| !names_a_service(run, &observed, pattern)) {
         let help = "write STACK or STACK/SERVICE; `skep stack ls` lists the stacks";
@@ -294,14 +289,13 @@ async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
         ledger.lease.is_some()
     };
     let is_busy = ledger::change(manager.api(), add).await?;
-    session.finish().await;
     let busy = if is_busy { "; the deploy that is running goes on" } else { "" };
     run.common.printer().note(&format!("paused {} until `skep serve resume`{busy}", shown(&patterns)));
     Ok(exit::OK)
 }
 
 async fn resume(run: &Run<'_>, sessions: &Sessions, services: &[String]) -> Result<u8, Failure> {
-    let (session, manager, observed) = manager::connect(run).await?;
+    let (_session, manager, observed) = manager::connect(run).await?;
     let services = &patterns(run, &observed, services)?;
     let is_in = |pattern: &String, all: &mut dyn Iterator<Item = &String>| {
         let pattern = pattern.replace('/', "_");
@@ -318,7 +312,6 @@ async fn resume(run: &Run<'_>, sessions: &Sessions, services: &[String]) -> Resu
         }
     };
     let removed = ledger::change(manager.api(), remove).await?;
-    session.finish().await;
     removed.map_err(|(other, paused)| {
         let help = if paused.is_empty() {
             "nothing is paused".to_owned()

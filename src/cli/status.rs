@@ -51,7 +51,6 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
             true => browser::show(&mut watched, command.port.unwrap_or(0)).await?,
             false => terminal::watch(&mut watched).await?,
         }
-        run.leave(&watched.fleet.sessions).await;
         return Ok(exit::OK);
     }
     let notifier = if command.notify { Some(messages::notifier(&inventory).await?) } else { None };

@@ -82,7 +82,7 @@ pub(crate) async fn run(common: &Common, request: Request<'_>, goal: Goal) -> Re
     let is_whole = edit.is_none() && choices.limit.is_none();
     let command = match goal {
         Goal::Plan { .. } => Command::Plan,
-        Goal::Apply if !loss.nodes.is_empty() => loss::command(),
+        Goal::Apply if !loss.nodes.is_empty() => Command::NodeLost,
         Goal::Apply => edit.map_or(Command::Up, |edit| edit.command.clone()),
     };
     let policy = policy.unwrap_or_else(|| Policy::of(&command));
@@ -103,13 +103,7 @@ pub(crate) async fn run(common: &Common, request: Request<'_>, goal: Goal) -> Re
     let mut flow = Workflow::open(run, applies).await?;
     let mut is_loss_open = !agenda.loss.nodes.is_empty();
     if is_whole && !is_loss_open {
-        match await_loss(&flow) {
-            Ok(is_given_up) => is_loss_open = is_given_up,
-            Err(failure) => {
-                flow.connections().leave().await;
-                return Err(failure);
-            }
-        }
+        is_loss_open = await_loss(&flow)?;
     }
     what_ran::leave_out_edits(flow.connections(), &mut agenda);
     let refusals = if flow.halt.is_none() { refusals(&flow.view()) } else { Vec::new() };

@@ -98,6 +98,19 @@ pub(crate) async fn part(flow: &mut Workflow<'_>, part: Plan) -> bool {
 
 /// Executes a plan of hosts. Returns whether none of its steps failed.
 pub(crate) async fn steps(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool {
+    let stop = flow.run.stop.clone();
+    let Ok(went_well) = stop.scope(steps_unless_stopped(flow, plan)).await else {
+        // The run goes on to its summary, which names the nodes that stay drained.
+        for (_, step) in plan.steps() {
+            flow.accounts.entry(step.node.clone()).or_default().stopped = true;
+        }
+        flow.halt = Some(Halt::Declined);
+        return false;
+    };
+    went_well
+}
+
+async fn steps_unless_stopped(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool {
     let connections = flow.connections();
     let Connections { run, fleet, .. } = connections;
     connections.access.early.forget();

@@ -23,7 +23,7 @@ pub(crate) fn read(path: &Path) -> Result<Loaded, Diagnostics> {
     let mut loaded = skep_inventory::load_alone(path)
         .map_err(|wrong| import::refuse_other_tools(path).unwrap_or(wrong))?;
     // Only the audit knows its IDs.
-    for (written, id) in loaded.file.accept.iter().zip(&loaded.inventory.swarm.accepted) {
+    for (written, id) in loaded.file.accept.iter().zip(&loaded.inventory.accepted) {
         if let Some(refusal) = skep_audit::accepted::refusal(id) {
             loaded.warnings =
                 loaded.warnings.and_at(path, Diagnostic::error(written, &refusal.message, refusal.help()));
@@ -92,7 +92,7 @@ fn complete(common: &Common, mut inventory: Inventory) -> Result<Inventory, Fail
         inventory.templates.folder = Some(folder.clone());
     }
     skep_inventory::attach(&mut inventory).map_err(|wrong| failure(common, &wrong))?;
-    skep_http::request::trust(&inventory.authorities().pem);
+    skep_http::request::trust(&inventory.authorities.pem);
     check_templates(&inventory, &common.printer())?;
     this_computer::recognise(&mut inventory);
     known_nodes(&inventory, &common.limit, |name| {

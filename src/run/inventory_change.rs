@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use nix::unistd::{AccessFlags, access};
+use skep_base::atomic;
 use skep_event::Command;
 use skep_inventory::edit::EditError;
-use skep_inventory::{Inventory, Surroundings, write_atomically};
+use skep_inventory::{Inventory, Surroundings};
 use skep_plan::cluster::revisions::FileState;
 use skep_plan::cluster::{Finding, quorum};
 
@@ -114,7 +115,7 @@ impl<'a> InventoryChange<'a> {
                 format!("{} was changed while skep ran, so skep does not write it", self.path.display());
             return Err(Failure::failed(message).help("run the same command again"));
         }
-        write_atomically(self.path, &self.text).map_err(|error| failed(self.path, &error))?;
+        atomic::replace(self.path, &self.text).map_err(|error| failed(self.path, &error))?;
         Ok(&self.note)
     }
 }

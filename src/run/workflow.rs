@@ -110,8 +110,9 @@ impl<'a> Workflow<'a> {
         nodes: &[NodeName],
     ) -> Result<Self, Failure> {
         known_nodes(inventory, nodes, |unknown| format!("the inventory has no node {unknown}"))?;
-        let run = Run::begin(common, inventory, choices(common, &Default::default()), command, true)?;
-        Self::open(Run { words: nodes.iter().map(ToString::to_string).collect(), ..run }, true).await
+        let mut run = Run::begin(common, inventory, choices(common, &Default::default()), command, true)?;
+        run.words = nodes.iter().map(ToString::to_string).collect();
+        Self::open(run, true).await
     }
 
     pub(crate) fn connections(&self) -> Connections<'_> {
@@ -253,9 +254,7 @@ impl<'a> Workflow<'a> {
         let differences = std::mem::take(&mut self.differences);
         let mut differences = Box::pin(outcome::remaining(self.connections(), differences)).await;
         differences.extend(still_due);
-        let code = self.run.finish_with(&self.result(code), differences);
-        self.connections().leave().await;
-        code
+        self.run.finish_with(&self.result(code), differences)
     }
 
     /// After Ctrl-C, the user has to know what stays out of service.
@@ -270,8 +269,8 @@ impl<'a> Workflow<'a> {
     }
 
     /// Ends a run that is about services, so its summary has no nodes. `next` is the command that shows more.
-    pub(crate) async fn end_on_swarm(self, exit_code: u8, next: Option<String>) -> u8 {
-        self.connections().leave().await;
+    pub(crate) fn end_on_swarm(self, exit_code: u8, next: Option<String>) -> u8 {
+        self.run.print_unread();
         let next = next.iter().map(|command| self.run.on_this_inventory(command)).collect();
         let summary =
             Summary { exit_code, ms: apply::millis(self.run.begun.elapsed()), nodes: Vec::new(), next };

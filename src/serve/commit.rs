@@ -88,7 +88,7 @@ pub(super) async fn show_diff(reconciler: &Reconciler) -> Result<u8, Failure> {
         code = code.max(if plan.is_empty() { exit::OK } else { exit::PENDING });
         flow.run.show_stack(&plan);
     }
-    flow.end_on_swarm(exit::OK, None).await;
+    flow.end_on_swarm(exit::OK, None);
     Ok(code)
 }
 

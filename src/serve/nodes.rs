@@ -13,9 +13,9 @@ use skep_agent::resource::{Key, Observed};
 use skep_agent::wire::{self, Answer, Reply};
 use skep_base::words::shortened;
 use skep_docker::Member;
+use skep_exec::fleet::AgentStarter;
 use skep_exec::fleet::agent_commands::{AgentCommands, Answers};
 use skep_exec::fleet::frames;
-use skep_exec::project::AgentStarter;
 use skep_inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName};
 use skep_plan::cluster::revisions::Revisions;
 use skep_plan::cluster::{self, SWARM_LABEL};
@@ -202,6 +202,12 @@ fn inventory(settings: &Settings, known: Vec<KnownNode>) -> Inventory {
         stacks: Vec::new(),
         plugins: Vec::new(),
         swarm: Default::default(),
+        projects: Default::default(),
+        accepted: Vec::new(),
+        authorities: Default::default(),
+        floating: Vec::new(),
+        firewall: None,
+        hardware: Default::default(),
         boot: Default::default(),
         templates: Default::default(),
         hooks: Vec::new(),

@@ -63,18 +63,14 @@ fn each_command_with_a_plan_has_a_case() {
     }
     let commands = planning!(
         Up Plan Status Undo Upgrade Shutdown Start
-        NodeAdd NodeRm NodeReplace NodePromote NodeDemote NodeDrain NodeActivate NodeReboot
+        NodeAdd NodeRm NodeReplace NodePromote NodeDemote NodeDrain NodeActivate NodeReboot NodeAway NodeLost
         SwarmLeave SwarmLock SwarmRotateTokens SwarmRotateCa SwarmBackup SwarmRestore SwarmRecover
-        StackDeploy StackRm StackRestart StackRollback StackSpread
+        StackDeploy StackRm StackRestart StackRollback StackSpread StackStart StackStop
         VolumeBackup VolumeRepair VolumeMove VolumeRestore VolumeUse;
         UndoPlan UpgradePlan StackDiff Audit Ssh SwarmUnlock ImagePush ImageRm ImagePrune ImageLs Bundle Outdated Serve
-        StackLs StackPs StackLogs StackExec StackRecreateVolumes VolumeLs
+        StackLs StackPs StackLogs StackExec StackRecreateVolumes VolumeLs VolumeRm
     );
-    for command in commands
-        .iter()
-        .map(ToString::to_string)
-        .chain(["node lost", "node away", "stack stop", "stack start"].map(str::to_owned))
-    {
+    for command in commands.iter().map(ToString::to_string) {
         assert!(
             SCENES.iter().flat_map(Scene::cases).any(|case| case.command.starts_with(&command)),
             "{command}"

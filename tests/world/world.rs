@@ -15,9 +15,10 @@ use skep_agent::facts::{
     System,
 };
 use skep_agent::host::Fault;
+use skep_docker::{Availability, MemberRole, MemberState, NODE_LABEL, Reachability};
 use skep_inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName, Position, Role};
 use skep_inventory::serve::{GitRepository, ImageRule, PORT, ServePolicy};
-use skep_plan::cluster::{Choices, ClusterView, Host, NODE_LABEL, SWARM_LABEL};
+use skep_plan::cluster::{Choices, ClusterView, Host, SWARM_LABEL};
 use skep_plan::plan::{Plan, desire, make};
 
 /// The address of the `n`th node of the inventory, counted from 1: 192.168.2.`n`.
@@ -59,6 +60,12 @@ impl World {
             shares: Vec::new(),
             files: Vec::new(),
             swarm: model::Swarm::default(),
+            projects: Default::default(),
+            accepted: Vec::new(),
+            authorities: Default::default(),
+            floating: Vec::new(),
+            firewall: None,
+            hardware: Default::default(),
             boot: model::Boot::default(),
             templates: model::Templates::default(),
             hooks: Vec::new(),
@@ -186,13 +193,13 @@ impl World {
     pub fn roster(mut self, id: &str, label: Option<&str>, nodes: Vec<SwarmNode>) -> Self {
         let managers: Vec<String> = nodes
             .iter()
-            .filter(|node| node.role == "manager")
+            .filter(|node| node.role == MemberRole::Manager)
             .map(|node| format!("{}:2377", node.addr))
             .collect();
         let names: Vec<NodeName> = self.hosts.keys().cloned().collect();
         for name in names {
             let Some(node) = nodes.iter().find(|node| node.id == format!("id-{name}")) else { continue };
-            let manager = node.role == "manager";
+            let manager = node.role == MemberRole::Manager;
             let view = SwarmView {
                 node_id: node.id.clone(),
                 node_addr: node.addr.clone(),
@@ -243,7 +250,7 @@ pub fn know(world: World, id: &str, change: impl Fn(&mut SwarmNode)) -> World {
 
 /// Makes the first manager the leader.
 pub fn lead(mut nodes: Vec<SwarmNode>) -> Vec<SwarmNode> {
-    if let Some(first) = nodes.iter_mut().find(|node| node.role == "manager") {
+    if let Some(first) = nodes.iter_mut().find(|node| node.role == MemberRole::Manager) {
         first.leader = true;
     }
     nodes
@@ -254,12 +261,12 @@ pub fn record(id: &str, role: Role, addr: IpAddr) -> SwarmNode {
     SwarmNode {
         id: id.to_owned(),
         hostname: "board".to_owned(),
-        role: role.to_string(),
-        availability: "active".to_owned(),
-        state: "ready".to_owned(),
+        role: MemberRole::read(&role.to_string()),
+        availability: Availability::Active,
+        state: MemberState::Ready,
         addr: addr.to_string(),
         leader: false,
-        reachability: (role == Role::Manager).then(|| "reachable".to_owned()),
+        reachability: (role == Role::Manager).then_some(Reachability::Reachable),
         labels: BTreeMap::new(),
         engine_version: "20.10.24".to_owned(),
         architecture: "x86_64".to_owned(),
@@ -270,9 +277,9 @@ pub fn record(id: &str, role: Role, addr: IpAddr) -> SwarmNode {
 /// The same record, of a node that is off.
 pub fn down(node: SwarmNode) -> SwarmNode {
     SwarmNode {
-        state: "down".to_owned(),
+        state: MemberState::Down,
         leader: false,
-        reachability: node.reachability.map(|_| "unreachable".to_owned()),
+        reachability: node.reachability.map(|_| Reachability::Unreachable),
         ..node
     }
 }

@@ -8,10 +8,8 @@ use super::places::{SETTINGS, repository_name};
 use super::restic::Restic;
 use super::stored::AT_ONCE;
 use super::{State, job};
+use crate::call::Call;
 use crate::host::{Fault, Host, at_once};
-
-/// The input is a [`Question`], and the output is [`Held`].
-pub const COMMAND: &str = "backup held";
 
 /// Which repositories the controller wants to check.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -25,21 +23,22 @@ pub struct Question {
 /// The IDs of the snapshots in the repository of each node. A repository that does not exist has none.
 pub type Held = BTreeMap<String, Result<Vec<String>, Fault>>;
 
-pub(super) fn print_held(host: &Host) -> Result<(), Fault> {
-    let text = std::io::read_to_string(std::io::stdin()).unwrap_or_default();
-    let question: Question =
-        serde_json::from_slice(text.as_bytes()).map_err(|error| Fault::new("the question", error))?;
-    let restic = Restic::of(host, SETTINGS)?.at(question.target);
-    let ids = |node: &String| {
-        let snapshots = restic.glance(&repository_name(node, question.target))?;
-        Ok(snapshots.into_iter().flatten().map(|snapshot| snapshot.id).collect())
-    };
-    let mut held = Held::new();
-    for nodes in question.nodes.chunks(AT_ONCE) {
-        held.extend(nodes.iter().cloned().zip(at_once(nodes, ids)));
+impl Call for Question {
+    const COMMAND: &str = "backup held";
+    type Answer = Held;
+
+    fn answer(self, host: &Host) -> Result<Held, Fault> {
+        let restic = Restic::of(host, SETTINGS)?.at(self.target);
+        let ids = |node: &String| {
+            let snapshots = restic.glance(&repository_name(node, self.target))?;
+            Ok(snapshots.into_iter().flatten().map(|snapshot| snapshot.id).collect())
+        };
+        let mut held = Held::new();
+        for nodes in self.nodes.chunks(AT_ONCE) {
+            held.extend(nodes.iter().cloned().zip(at_once(nodes, ids)));
+        }
+        Ok(held)
     }
-    println!("{}", serde_json::json!(held));
-    Ok(())
 }
 
 /// `skep-agent backup recheck`: notes which repositories of this node are gone, so that `backup open` makes them again.

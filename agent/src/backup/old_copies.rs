@@ -14,14 +14,13 @@ use super::installed::is_local;
 use super::peers::Holding;
 use super::volume::{REPLACED, Volume, VolumeKind};
 use super::{State, job};
+use crate::call::Call;
 use crate::host::mounts::{self, Row};
 use crate::host::{Fault, Host};
 
-/// The input is a [`Request`], and the output is an [`Answer`].
-pub const COMMAND: &str = "backup old-copies";
-
 /// The folders in and beside which the controller wants to know what is set aside.
-pub type Request = BTreeSet<String>;
+#[derive(Serialize, Deserialize)]
+pub struct Request(pub BTreeSet<String>);
 
 /// All local volumes, and what is set aside in them and at those folders.
 pub type Answer = Result<Vec<Found>, Fault>;
@@ -41,12 +40,13 @@ pub struct Found {
     pub is_used: bool,
 }
 
-pub(super) fn run(host: &Host) -> Result<(), Fault> {
-    let input = std::io::read_to_string(std::io::stdin()).unwrap_or_default();
-    let folders = serde_json::from_slice(input.as_bytes()).map_err(|error| Fault::new(COMMAND, error))?;
-    let answer = list(host, &folders, &mounts::table(host));
-    println!("{}", serde_json::to_string(&answer).unwrap_or_default());
-    Ok(())
+impl Call for Request {
+    const COMMAND: &str = "backup old-copies";
+    type Answer = Answer;
+
+    fn answer(self, host: &Host) -> Result<Answer, Fault> {
+        Ok(list(host, &self.0, &mounts::table(host)))
+    }
 }
 
 fn list(host: &Host, folders: &BTreeSet<String>, table: &[Row]) -> Answer {

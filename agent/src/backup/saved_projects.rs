@@ -6,11 +6,9 @@ use super::owner::Tagged;
 use super::places::{MACHINE_TAG, OLD_STATE_TAG, SETTINGS, STATE_FILE, STATE_TAG};
 use super::restic::Restic;
 use super::{State, now};
+use crate::call::Call;
 use crate::host::{Fault, Host};
 use crate::sync::saved_projects::SavedProjects;
-
-/// The input is a [`Question`], and the output is an [`Answer`].
-pub const COMMAND: &str = "backup projects";
 
 /// Whose projects the controller wants.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -40,13 +38,13 @@ pub(super) fn with_state(host: &Host, state: &State) -> String {
     json.to_string()
 }
 
-pub(super) fn print(host: &Host) -> Result<(), Fault> {
-    let input = std::io::read_to_string(std::io::stdin()).unwrap_or_default();
-    let Question { node, target } =
-        serde_json::from_slice(input.as_bytes()).map_err(|error| Fault::new(COMMAND, error))?;
-    let answer: Answer = newest(&Restic::of(host, SETTINGS)?.at(target).as_node(&node));
-    println!("{}", serde_json::json!(answer));
-    Ok(())
+impl Call for Question {
+    const COMMAND: &str = "backup projects";
+    type Answer = Answer;
+
+    fn answer(self, host: &Host) -> Result<Answer, Fault> {
+        Ok(newest(&Restic::of(host, SETTINGS)?.at(self.target).as_node(&self.node)))
+    }
 }
 
 fn newest(restic: &Restic<'_>) -> Answer {

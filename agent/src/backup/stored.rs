@@ -8,6 +8,7 @@ use super::State;
 use super::cause::is_foreign;
 use super::places::{SETTINGS, repository_name};
 use super::restic::Restic;
+use crate::call::Call;
 use crate::host::{Fault, Host, at_once};
 
 /// Each restic needs some 80 MB to derive its key.
@@ -36,12 +37,13 @@ pub struct Answer {
     pub fault: Option<Fault>,
 }
 
-pub(super) fn print(host: &Host) -> Result<(), Fault> {
-    let text = std::io::read_to_string(std::io::stdin()).unwrap_or_default();
-    let question =
-        serde_json::from_slice(text.as_bytes()).map_err(|error| Fault::new("the question", error))?;
-    println!("{}", serde_json::json!(answer(&Restic::of(host, SETTINGS)?, question)));
-    Ok(())
+impl Call for Question {
+    const COMMAND: &str = "backup states";
+    type Answer = Answer;
+
+    fn answer(self, host: &Host) -> Result<Answer, Fault> {
+        Ok(answer(&Restic::of(host, SETTINGS)?, self))
+    }
 }
 
 fn answer(restic: &Restic<'_>, Question { target, mut named, all_but, given_up }: Question) -> Answer {

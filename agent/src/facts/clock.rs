@@ -13,7 +13,6 @@ pub struct Clock {
     /// Milliseconds since 1970, when the agent reads it.
     pub unix_ms: i64,
     /// Milliseconds since the host booted, at the same moment. 0 if that is not known.
-    #[serde(default)]
     pub boot_ms: i64,
     /// Whether the clock is synchronised. systemd-timesyncd shows this with a file. For other services, only an audit
     /// asks the kernel (with adjtimex, which has an error flag).

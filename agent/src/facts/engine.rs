@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_docker::Info;
+use skep_docker::{Availability, Info, MemberRole, MemberState, Reachability};
 
 use crate::host::http::{self, SOCKET};
 use crate::host::{Host, engine_data, processes, systemd};
@@ -144,7 +144,6 @@ pub struct Running {
     /// The swarm as this engine sees it.
     pub swarm: SwarmView,
     /// How the engine runs, as it reports.
-    #[serde(default)]
     pub settings: Settings,
 }
 
@@ -197,13 +196,10 @@ pub struct Cluster {
     /// Prefix length of each overlay network.
     pub subnet_size: u32,
     /// The port that overlay networks send their packets to.
-    #[serde(default = "docker_data_path_port")]
     pub data_path_port: u16,
     /// Whether a manager needs its unlock key when it starts.
-    #[serde(default)]
     pub autolock: bool,
     /// Whether the members' certificates are being replaced by certificates of a new root.
-    #[serde(default)]
     pub rotating: bool,
     /// All nodes, or the error if the manager could not list them, for example without quorum.
     pub nodes: Result<Vec<SwarmNode>, String>,
@@ -221,18 +217,18 @@ pub struct SwarmNode {
     pub id: String,
     /// Its hostname. Several nodes may have the same one.
     pub hostname: String,
-    /// `manager` or `worker`, as specified.
-    pub role: String,
-    /// `active`, `pause` or `drain`.
-    pub availability: String,
-    /// `ready`, `down`, `unknown` or `disconnected`.
-    pub state: String,
+    /// The role that it is meant to have.
+    pub role: MemberRole,
+    /// Whether it is meant to run tasks.
+    pub availability: Availability,
+    /// Whether the managers hear from it.
+    pub state: MemberState,
     /// Its IP address, as the managers see it.
     pub addr: String,
     /// Whether it is the leader.
     pub leader: bool,
-    /// `reachable`, `unreachable` or `unknown`. None for workers.
-    pub reachability: Option<String>,
+    /// None for workers.
+    pub reachability: Option<Reachability>,
     /// Node labels.
     pub labels: BTreeMap<String, String>,
     /// Engine version.
@@ -240,7 +236,6 @@ pub struct SwarmNode {
     /// `uname -m` of the node.
     pub architecture: String,
     /// Whether the swarm's own root signed its certificate.
-    #[serde(default)]
     pub certificate: Trust,
 }
 

@@ -32,10 +32,8 @@ pub use time::Time;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wanted {
     /// Options of the kernel's configuration, without `CONFIG_`. The answers are in [`super::Kernel::options`].
-    #[serde(default)]
     pub kernel_options: Vec<String>,
     /// What the host should share and mount.
-    #[serde(default)]
     pub nfs: nfs::Wanted,
 }
 

@@ -44,7 +44,6 @@ pub struct ProjectContainer {
     /// Its state, as `docker ps` prints it.
     pub status: String,
     /// Its image.
-    #[serde(default)]
     pub image: String,
     /// Whether the container whose network it uses has started again since, and so has another network.
     pub is_cut_off: bool,

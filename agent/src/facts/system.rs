@@ -27,10 +27,8 @@ pub struct System {
     /// os-release `VERSION_CODENAME`: `bookworm`. Empty on sid.
     pub codename: String,
     /// os-release `UBUNTU_CODENAME`: the Ubuntu release that this system is based on.
-    #[serde(default)]
     pub ubuntu_codename: Option<String>,
     /// os-release `DEBIAN_CODENAME`: the Debian release that this system is based on.
-    #[serde(default)]
     pub debian_codename: Option<String>,
     /// os-release `PRETTY_NAME`.
     pub pretty_name: String,
@@ -38,7 +36,6 @@ pub struct System {
     pub armbian_board: Option<String>,
     /// The system that is based on the distribution, if os-release does not name it: `Armbian`, `Raspberry Pi OS`,
     /// `DietPi`.
-    #[serde(default)]
     pub variant: Option<String>,
     /// dpkg's architecture: `arm64`, `amd64`. The kernel's may differ (64-bit kernel, 32-bit userland).
     pub architecture: String,

@@ -1,7 +1,7 @@
 //! `skep-agent data`: all that a node knows about its data, in one answer. Each part is a value or a fault.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read, Write};
+use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -9,19 +9,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_docker::Container;
 
-use super::Streams;
 use super::measure::{self, Contents};
 use crate::backup::Installed;
 use crate::backup::engine::LocalEngine;
 use crate::backup::folders::is_folder;
 use crate::backup::peers::Holding;
 use crate::backup::volume::{Volume, VolumeKind};
+use crate::call::Call;
 use crate::facts::projects::{ProjectContainer, Projects};
 use crate::host::failing::takes_writes;
 use crate::host::{Fault, Host, http};
-
-/// The input is a [`Question`], and the output is an [`Answer`].
-pub const COMMAND: &str = "data";
 
 /// For the sizes, the engine reads all folders of its volumes.
 const ENGINE: Duration = Duration::from_secs(60);
@@ -74,14 +71,13 @@ pub struct Measured {
     pub found: Result<Option<Contents>, Fault>,
 }
 
-pub(super) fn run() -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
-    let mut text = Vec::new();
-    streams.input.read_to_end(&mut text)?;
-    let answer = answer(&Host::real(), &serde_json::from_slice(&text)?)?;
-    streams.output.write_all(&serde_json::to_vec(&answer)?)?;
-    streams.output.flush()
+impl Call for Question {
+    const COMMAND: &str = "data";
+    type Answer = Answer;
+
+    fn answer(self, host: &Host) -> Result<Answer, Fault> {
+        answer(host, &self).map_err(|error| Fault::new("the mounts", error))
+    }
 }
 
 fn answer(host: &Host, question: &Question) -> io::Result<Answer> {

@@ -3,7 +3,7 @@
 //! A container keeps its mount until it ends. If the old server is dead, it cannot end while the kernel tries to write its
 //! files, and only a forced unmount ends those tries.
 
-use std::io::{self, Read, Write};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
@@ -13,13 +13,10 @@ use serde::{Deserialize, Serialize};
 use skep_docker::{Container, ContainerMount};
 use skep_wait::Wait;
 
+use crate::call::Call;
 use crate::host::mounts::{self, Row};
 use crate::host::{Fault, Host, at_once, http, systemd};
 use crate::resource::mount::unit_name;
-use crate::streams::Streams;
-
-/// The input is an [`OldShare`], and the output an [`Answer`].
-pub const COMMAND: &str = "release";
 
 /// With these options, `umount` asks the server nothing. Even opening a mount point would.
 const UNASKED: &str = "-ci";
@@ -42,11 +39,13 @@ pub struct OldShare {
     pub answers: bool,
 }
 
-pub(super) fn run() -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
-    let share: OldShare = serde_json::from_slice(io::read_to_string(streams.input)?.as_bytes())?;
-    streams.output.write_all(&serde_json::to_vec(&share.release(&Host::real()))?)
+impl Call for OldShare {
+    const COMMAND: &str = "release";
+    type Answer = Answer;
+
+    fn answer(self, host: &Host) -> Result<Answer, Fault> {
+        Ok(self.release(host))
+    }
 }
 
 impl OldShare {

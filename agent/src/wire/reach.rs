@@ -26,13 +26,10 @@ pub struct Peer {
     /// The host's address.
     pub address: IpAddr,
     /// Ports to connect to. No data is sent there.
-    #[serde(default)]
     pub tcp: Vec<u16>,
     /// Ports to send a small marked datagram to.
-    #[serde(default)]
     pub udp: Vec<u16>,
     /// The packet sizes to try.
-    #[serde(default)]
     pub packets: Option<Packets>,
     /// How many copies of each datagram to send, because datagrams can get lost.
     pub copies: u8,

@@ -241,7 +241,7 @@ pub fn examine_with(case: &CheckInput<'_>, of_trials: Vec<Finding>) -> Vec<Findi
         .into_iter()
         .map(|verdict| Finding { check: nfs::answers::ANSWERS.id.to_owned(), ..verdict });
     let mut verdicts: Vec<_> = judged.chain(of_trials).collect();
-    verdicts.iter_mut().for_each(|verdict| accepted::apply(&case.inventory().swarm.accepted, verdict));
+    verdicts.iter_mut().for_each(|verdict| accepted::apply(&case.inventory().accepted, verdict));
     open_steps::stops::add_unexplained(case, &mut verdicts);
     verdicts.sort_by_cached_key(|finding| {
         let needs_nothing = finding.severity == Severity::Note && finding.remedy.is_empty();

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use skep_agent::facts::Storage;
 use skep_agent::facts::inspection::space_and_memory::{Disk, RAM_LOG};
-use skep_agent::host::failing::Failing;
+use skep_agent::host::failing::{Failing, LEAST_FILES};
 use skep_base::words::size;
 use skep_plan::cluster::failing;
-use skep_plan::plan::storage::{self, LEAST_FILES};
+use skep_plan::plan::storage::{self};
 use skep_plan::rules::or_ok;
 
 use super::{Check, Family, Finding, InspectedHost};
@@ -15,7 +15,7 @@ use super::{Check, Family, Finding, InspectedHost};
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
-/// The free space that each directory needs, in bytes. Less is a warning. Less than [`storage::LEAST`] is an error,
+/// The free space that each directory needs, in bytes. Less is a warning. Less than [`skep_agent::host::failing::LEAST`] is an error,
 /// because nothing can be done there any more.
 const WANTED: &[(&str, u64)] = &[
     // Images, containers and volumes.

@@ -20,10 +20,11 @@ macro_rules! view {
 macro_rules! states {
     ($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $state:ident = $word:literal,)* }) => {
         $(#[$doc])*
-        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
         pub enum $name {
-            $($(#[$about])* $state,)*
+            $($(#[$about])* #[serde(rename = $word)] $state,)*
             /// The engine does not know it, or has a word that skep does not know.
+            #[serde(rename = "unknown", other)]
             Unknown,
         }
 

@@ -194,7 +194,7 @@ impl Member {
 
     /// The IP address of a member, from the one that the managers see and from its `IP:port` as a manager. A leader that has
     /// joined without `--advertise-addr` sees itself at `0.0.0.0` (moby/moby#35437).
-    pub fn real_address(seen: &str, as_manager: &str) -> String {
+    fn real_address(seen: &str, as_manager: &str) -> String {
         let is_placeholder = seen.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified() || ip.is_loopback());
         match as_manager.parse::<SocketAddr>() {
             Ok(advertised) if is_placeholder => advertised.ip().to_string(),

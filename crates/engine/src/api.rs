@@ -1,17 +1,13 @@
 //! Sends requests to an engine, and returns its answers as JSON.
-//!
-//! bollard's models drop fields that they do not know. A service that skep reads, changes and sends back must keep
-//! them.
 
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
 
-use bollard::BollardRequest;
 use futures_util::{FutureExt, TryFutureExt};
-use http_body_util::{BodyExt, Either, Full};
+use http_body_util::{BodyExt, Full};
 use hyper::body::{Bytes, Incoming};
-use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue, UPGRADE};
+use hyper::header::{CONNECTION, CONTENT_TYPE, HOST, HeaderValue, UPGRADE};
 use hyper::upgrade::Upgraded;
 use hyper::{Method, Request, Response, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -21,7 +17,7 @@ use skep_wait::stop;
 
 use super::error::redact;
 use super::pipeline::{Answer, Answers};
-use super::transport::{Relay, Stream};
+use super::transport::{EngineRequest, Relay, Stream};
 use super::{Error, TimeLimits};
 
 /// The header with the login to a registry: JSON in URL-safe base64.
@@ -134,31 +130,30 @@ impl Api {
         Ok(self.get(doing, path).await?.as_array_mut().map(std::mem::take).unwrap_or_default())
     }
 
-    pub(super) async fn json(&self, doing: &'static str, request: BollardRequest) -> Result<Value, Error> {
+    pub(super) async fn json(&self, doing: &'static str, request: EngineRequest) -> Result<Value, Error> {
         json(doing, self.text(doing, request).await?.as_bytes())
     }
 
     /// Sends a request and returns the answer as it is.
-    pub(super) async fn text(&self, doing: &'static str, request: BollardRequest) -> Result<String, Error> {
+    pub(super) async fn text(&self, doing: &'static str, request: EngineRequest) -> Result<String, Error> {
         let body = self.body(doing, self.send(doing, request, StatusCode::is_success).await?).await?;
         String::from_utf8(body.to_vec()).map_err(|error| Error::answer(doing, &error.to_string()))
     }
 
     async fn body(&self, doing: &'static str, answer: Response<Incoming>) -> Result<Bytes, Error> {
-        let whole = async { answer.into_body().collect().await.map_err(bollard::errors::Error::from) };
-        Ok(self.limits.request(doing, whole).await?.to_bytes())
+        Ok(self.limits.request(doing, answer.into_body().collect()).await?.to_bytes())
     }
 
     /// Sends a request. Any status other than the expected one is a refusal.
     pub(super) async fn send(
         &self,
         doing: &'static str,
-        request: BollardRequest,
+        request: EngineRequest,
         is_expected: fn(&StatusCode) -> bool,
     ) -> Result<Response<Incoming>, Error> {
         let only_reads = request.method() == Method::GET;
         let answer = tokio::select! {
-            answer = self.limits.request(doing, Arc::clone(&self.relay).request(request)) => answer?,
+            answer = self.limits.request(doing, self.relay.request(request)) => answer?,
             never = stop::slow_answer(), if only_reads => match never {},
         };
         if is_expected(&answer.status()) {
@@ -184,7 +179,7 @@ fn json(doing: &'static str, body: &[u8]) -> Result<Value, Error> {
     serde_json::from_slice(body).map_err(|error| Error::answer(doing, &error.to_string()))
 }
 
-fn refusal(doing: &'static str, status: StatusCode, body: &[u8]) -> Error {
+pub(super) fn refusal(doing: &'static str, status: StatusCode, body: &[u8]) -> Error {
     let json = serde_json::from_slice::<Value>(body).unwrap_or_default();
     let message = json["message"].as_str().map_or(String::from_utf8_lossy(body), |text| text.trim().into());
     Error::Refused {
@@ -199,13 +194,14 @@ pub(super) fn request(
     path: &str,
     body: Option<&Value>,
     login: Option<&SecretString>,
-) -> BollardRequest {
+) -> EngineRequest {
     let bytes = body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
-    let mut request = Request::new(Either::Left(Full::new(bytes)));
+    let mut request = Request::new(Full::new(bytes));
     *request.method_mut() = method;
     // An invalid path becomes `/`, which the engine refuses.
     *request.uri_mut() = path.parse().unwrap_or_default();
     let headers = request.headers_mut();
+    headers.insert(HOST, HeaderValue::from_static("docker"));
     if body.is_some() {
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     }

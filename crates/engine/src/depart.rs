@@ -1,8 +1,6 @@
 //! Lets a node leave its swarm, and counts what the swarm holds.
 
-use bollard::query_parameters::{
-    LeaveSwarmOptionsBuilder, ListConfigsOptions, ListSecretsOptions, ListServicesOptions,
-};
+use serde_json::Value;
 use skep_agent::facts::SwarmState;
 use skep_plan::cluster::Holdings;
 
@@ -15,12 +13,9 @@ impl Engine {
     /// Fails if the engine is not a manager, or if the swarm has no leader.
     pub async fn holdings(&self) -> Result<Holdings, Error> {
         const DOING: &str = "list what the swarm holds";
-        let services = self.docker.list_services(None::<ListServicesOptions>);
-        let services = self.limits.request(DOING, services).await?.len();
-        let secrets = self.docker.list_secrets(None::<ListSecretsOptions>);
-        let secrets = self.limits.request(DOING, secrets).await?.len();
-        let configs = self.docker.list_configs(None::<ListConfigsOptions>);
-        let configs = self.limits.request(DOING, configs).await?.len();
+        let services = self.api.list(DOING, "/services").await?.len();
+        let secrets = self.api.list(DOING, "/secrets").await?.len();
+        let configs = self.api.list(DOING, "/configs").await?.len();
         Ok(Holdings { services, secrets, configs })
     }
 
@@ -35,10 +30,9 @@ impl Engine {
             if self.local().await?.state == SwarmState::Inactive {
                 return Ok(Some(()));
             }
-            let options = LeaveSwarmOptionsBuilder::default().force(force).build();
-            match self.limits.request(DOING, self.docker.leave_swarm(Some(options))).await {
+            match self.api.post(DOING, &format!("/swarm/leave?force={force}"), &Value::Null, None).await {
                 // The next look shows whether the node has left.
-                Ok(()) => Ok(None),
+                Ok(_) => Ok(None),
                 Err(error) if error.is_still_manager() && !force => Ok(None),
                 Err(error) => Err(error),
             }

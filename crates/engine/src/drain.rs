@@ -3,33 +3,19 @@
 //! A label of the member's record stores its availability before. If a run is killed in between, the next run finds it
 //! there.
 
-use bollard::models::{NodeSpec, NodeSpecAvailabilityEnum as Availability};
 use serde_json::json;
-use skep_docker::Task;
+use skep_docker::{Availability, MemberState, Settings, Task};
 use skep_plan::cluster::AVAILABILITY_LABEL;
 use skep_plan::cluster::membership::is_manager;
 use skep_plan::cluster::quorum::{Managers, can_lose};
 
-use super::{Engine, Error, Running, query};
+use super::{Engine, Error, query};
 
 impl Engine {
-    /// Moves the tasks of a member to other nodes. Waits until no task runs on the member, and the moved tasks run
-    /// again. Returns how many tasks of each service ran before. The engine must be a manager.
+    /// Moves the tasks of a member to other nodes, and waits until none runs on it. The engine must be a manager.
     ///
     /// # Errors
     /// Fails if the engine refuses, if tasks do not end in time, or if there would be too few other managers.
-    pub async fn drain(&self, node_id: &str) -> Result<Running, Error> {
-        self.others_suffice(node_id).await?;
-        let before = self.running_tasks().await?;
-        self.take_work_off(node_id).await?;
-        self.await_tasks(&before, true).await?;
-        Ok(before)
-    }
-
-    /// The same, without waiting for the moved tasks.
-    ///
-    /// # Errors
-    /// As [`Engine::drain`].
     pub async fn vacate(&self, node_id: &str) -> Result<(), Error> {
         self.others_suffice(node_id).await?;
         self.take_work_off(node_id).await
@@ -48,8 +34,9 @@ impl Engine {
     /// Waits until no task runs on a drained member, or until it is down. A member that is down reports nothing, so its
     /// tasks keep their last state.
     pub(super) async fn await_no_tasks(&self, node_id: &str) -> Result<(), Error> {
-        let is_down =
-            async || Ok::<_, Error>(self.record(node_id).await?.is_none_or(|record| record.state == "down"));
+        let is_down = async || {
+            Ok::<_, Error>(self.record(node_id).await?.is_none_or(|record| record.state == MemberState::Down))
+        };
         let have_ended =
             async || Ok((self.tasks_at_work(node_id).await? == 0 || is_down().await?).then_some(()));
         self.limits.drained("end the node's tasks", have_ended).await
@@ -65,24 +52,14 @@ impl Engine {
         self.update_node("make the node available again", node_id, undrained).await.map(drop)
     }
 
-    /// Sets the availability of a member: `active`, `pause` or `drain`. After `drain`, waits until no task runs on it.
+    /// Sets the availability of a member. After a drain, waits until no task runs on it.
     /// The engine must be a manager.
     ///
     /// # Errors
     /// Fails if the engine refuses, or if tasks do not end in time.
-    pub async fn set_availability(&self, node_id: &str, availability: &str) -> Result<(), Error> {
-        let wanted = match availability {
-            "active" => Availability::ACTIVE,
-            "pause" => Availability::PAUSE,
-            _ => Availability::DRAIN,
-        };
-        let set = |spec: &mut NodeSpec| {
-            spec.availability = Some(wanted);
-            // A run that was killed may have left the availability before its own drain.
-            spec.labels.get_or_insert_default().remove(AVAILABILITY_LABEL);
-        };
-        self.update_node("set the node's availability", node_id, set).await?;
-        if wanted == Availability::DRAIN { self.await_no_tasks(node_id).await } else { Ok(()) }
+    pub async fn set_availability(&self, node_id: &str, wanted: Availability) -> Result<(), Error> {
+        self.update_node("set the node's availability", node_id, |member| make(member, wanted)).await?;
+        if wanted == Availability::Drain { self.await_no_tasks(node_id).await } else { Ok(()) }
     }
 
     /// Fails if the other managers have no quorum without this one. The plan checked this too, but another manager may
@@ -92,10 +69,10 @@ impl Engine {
         let managers = Managers::on_record(&nodes);
         let is_one = nodes.iter().any(|node| node.id == node_id && is_manager(node));
         // If there is only one manager, the swarm always stops with its engine. The plan says so.
-        match is_one && managers.total > 1 && !can_lose(managers.reachable, managers.total) {
-            true => Err(Error::Indispensable { managers }),
-            false => Ok(()),
+        if is_one && managers.total > 1 && !can_lose(managers.reachable, managers.total) {
+            return Err(Error::Indispensable { managers });
         }
+        Ok(())
     }
 
     async fn tasks_at_work(&self, node_id: &str) -> Result<usize, Error> {
@@ -106,20 +83,27 @@ impl Engine {
     }
 }
 
+/// Sets the availability of a member for good.
+pub(super) fn make(member: &mut Settings, availability: Availability) {
+    member.set_availability(availability);
+    // A run that was killed may have left the availability before its own drain.
+    member.remove_label(AVAILABILITY_LABEL);
+}
+
 /// Drains a member, and stores its availability in a label.
-pub(super) fn drained(spec: &mut NodeSpec) {
-    let before = spec.availability.replace(Availability::DRAIN).unwrap_or(Availability::ACTIVE);
-    if before != Availability::DRAIN {
-        spec.labels.get_or_insert_default().insert(AVAILABILITY_LABEL.to_owned(), before.to_string());
+pub(super) fn drained(member: &mut Settings) {
+    let before = member.availability();
+    if before != Availability::Drain {
+        member.set_availability(Availability::Drain);
+        member.set_label(AVAILABILITY_LABEL, before.as_str());
     }
 }
 
 /// Gives a member the availability in its label. Without the label, it stays as it is.
-pub(super) fn undrained(spec: &mut NodeSpec) {
-    let before = spec.labels.as_mut().and_then(|labels| labels.remove(AVAILABILITY_LABEL));
-    match before.as_deref() {
-        Some("pause") => spec.availability = Some(Availability::PAUSE),
-        Some(_) => spec.availability = Some(Availability::ACTIVE),
+pub(super) fn undrained(member: &mut Settings) {
+    match member.remove_label(AVAILABILITY_LABEL).as_deref().map(Availability::read) {
+        Some(Availability::Pause) => member.set_availability(Availability::Pause),
+        Some(_) => member.set_availability(Availability::Active),
         None => {}
     }
 }
@@ -146,7 +130,6 @@ mod tests {
         };
         let mut nodes: Vec<Value> = reachable.iter().enumerate().map(manager).collect();
         let mut looks = 0;
-        let mut counted = 0;
         Fake::new(move |Asked { method, path, body, .. }| -> Answer {
             match (method.as_str(), path.split('?').next().unwrap()) {
                 ("GET", "/nodes") => ok(Value::Array(nodes.clone())),
@@ -154,14 +137,6 @@ mod tests {
                 ("POST", _) => {
                     nodes[0]["Spec"] = body.clone();
                     ok(Value::Null)
-                }
-                ("GET", "/services") => ok(json!([{ "ID": "s" }])),
-                ("GET", "/tasks") if !path.contains('?') => {
-                    counted += 1;
-                    let state = if counted == 2 { "starting" } else { "running" };
-                    ok(
-                        json!([{ "ServiceID": "s", "NodeID": "m0", "Slot": 1, "DesiredState": "running", "Status": { "State": state } }]),
-                    )
                 }
                 ("GET", "/tasks") => {
                     assert!(path.contains("m0") && nodes[0]["Spec"]["Availability"] == "drain", "{path}");
@@ -177,7 +152,7 @@ mod tests {
     /// The availability and the labels of the first node.
     async fn spec(engine: &Engine) -> (String, Vec<(String, String)>) {
         let node = engine.nodes().await.unwrap().remove(0);
-        (node.availability, node.labels.into_iter().collect())
+        (node.availability.to_string(), node.labels.into_iter().collect())
     }
 
     fn label(value: &str) -> Vec<(String, String)> {
@@ -189,11 +164,9 @@ mod tests {
         for before in ["active", "pause"] {
             let fake = swarm(&[true, true, true], before, json!({}));
             let engine = fake.connect(EAGER).await.unwrap();
-            engine.drain("m0").await.unwrap();
+            engine.vacate("m0").await.unwrap();
             assert_eq!(spec(&engine).await, ("drain".to_owned(), label(before)));
             assert_eq!(fake.paths().iter().filter(|path| path.contains("/tasks?")).count(), 3);
-            let counts = fake.paths().iter().filter(|path| path.ends_with("/tasks")).count();
-            assert_eq!(counts, 3, "before, while the moved task starts, and once it runs");
             engine.undrain("m0").await.unwrap();
             assert_eq!(spec(&engine).await, (before.to_owned(), vec![]));
         }
@@ -204,12 +177,12 @@ mod tests {
         // By a run that was killed: the label stays what it was.
         let fake = swarm(&[true], "drain", json!({ AVAILABILITY_LABEL: "pause" }));
         let engine = fake.connect(EAGER).await.unwrap();
-        engine.drain("m0").await.unwrap();
+        engine.vacate("m0").await.unwrap();
         assert_eq!(spec(&engine).await, ("drain".to_owned(), label("pause")));
         // By the user: it stays drained.
         let fake = swarm(&[true], "drain", json!({}));
         let engine = fake.connect(EAGER).await.unwrap();
-        engine.drain("m0").await.unwrap();
+        engine.vacate("m0").await.unwrap();
         engine.undrain("m0").await.unwrap();
         assert_eq!(spec(&engine).await, ("drain".to_owned(), vec![]));
         assert!(fake.paths().iter().all(|path| !path.starts_with("POST")), "{:?}", fake.paths());
@@ -218,7 +191,7 @@ mod tests {
     #[tokio::test]
     async fn a_manager_that_the_others_need_is_not_drained() {
         let fake = swarm(&[true, true, false], "active", json!({}));
-        let error = fake.connect(EAGER).await.unwrap().drain("m0").await.unwrap_err();
+        let error = fake.connect(EAGER).await.unwrap().vacate("m0").await.unwrap_err();
         assert!(matches!(error, Error::Indispensable { .. }), "{error}");
         assert_eq!(fake.paths(), ["GET /nodes"], "nothing was changed");
     }
@@ -226,7 +199,7 @@ mod tests {
     #[tokio::test]
     async fn a_manager_that_the_others_need_is_not_drained_while_nobody_is_listed() {
         let fake = swarm(&[], "active", json!({}));
-        let error = fake.connect(ONCE).await.unwrap().drain("m0").await.unwrap_err();
+        let error = fake.connect(ONCE).await.unwrap().vacate("m0").await.unwrap_err();
         assert!(matches!(error, Error::Timeout { .. }), "{error}");
         assert_eq!(fake.paths(), ["GET /nodes"], "nothing was changed");
     }
@@ -235,7 +208,7 @@ mod tests {
     async fn tasks_that_do_not_end_are_told() {
         let limits = super::super::TimeLimits { drain: std::time::Duration::ZERO, ..EAGER };
         let fake = swarm(&[true], "active", json!({}));
-        let error = fake.connect(limits).await.unwrap().drain("m0").await.unwrap_err();
+        let error = fake.connect(limits).await.unwrap().vacate("m0").await.unwrap_err();
         assert!(error.to_string().contains("end the node's tasks"), "{error}");
     }
 
@@ -244,6 +217,6 @@ mod tests {
         let limits = super::super::TimeLimits { drain: std::time::Duration::ZERO, ..EAGER };
         let fake = swarm(&[false, true, true], "active", json!({}));
         let engine = fake.connect(limits).await.unwrap();
-        assert_eq!(engine.set_availability("m0", "drain").await, Ok(()));
+        assert_eq!(engine.set_availability("m0", Availability::Drain).await, Ok(()));
     }
 }

@@ -96,17 +96,8 @@ impl Error {
         known.iter().find(|(part, _)| words.contains(part)).map(|(_, help)| *help)
     }
 
-    pub(super) fn from_api(doing: &'static str, error: bollard::errors::Error) -> Self {
-        use bollard::errors::Error as Api;
-        match error {
-            Api::DockerResponseServerError { status_code, message } => {
-                Self::Refused { doing, status: status_code, message: redact(message.trim()) }
-            }
-            Api::JsonDataError { message, .. } => Self::answer(doing, &message),
-            Api::JsonSerdeError { err } => Self::answer(doing, &err.to_string()),
-            Api::APIVersionParseError {} => Self::answer(doing, "it names no API version"),
-            other => Self::Relay { doing, cause: redact(&chain(&other)) },
-        }
+    pub(super) fn relay(doing: &'static str, error: &dyn std::error::Error) -> Self {
+        Self::Relay { doing, cause: redact(&chain(error)) }
     }
 
     pub(super) fn answer(doing: &'static str, cause: &str) -> Self {
@@ -238,10 +229,8 @@ mod tests {
     proptest! {
         #[test]
         fn no_token_survives(before in ".*", after in "[^A-Za-z0-9+/=_-].*|", token in "[a-z0-9]{20,50}-[a-z0-9]{25}") {
-            let error = Error::from_api("join", bollard::errors::Error::DockerResponseServerError {
-                status_code: 400,
-                message: format!("{before}SWMTKN-1-{token}{after}"),
-            });
+            let body = serde_json::json!({ "message": format!("{before}SWMTKN-1-{token}{after}") }).to_string();
+            let error = crate::api::refusal("join", hyper::StatusCode::BAD_REQUEST, body.as_bytes());
             let told = format!("{error} {error:?}");
             prop_assert!(!told.contains(&token), "{}", told);
         }

@@ -90,7 +90,7 @@ impl Fake {
         Engine::connect(Api { limits, ..Api::new(dial) }).await
     }
 
-    /// The requests after the version was negotiated.
+    /// The requests, without the first one for the version.
     pub(super) fn asked(&self) -> Vec<Asked> {
         let asked = self.asked.lock().unwrap();
         asked.iter().filter(|asked| asked.path != "/version").cloned().collect()

@@ -1,10 +1,9 @@
 //! The secrets of a swarm: join tokens, the unlock key and the root certificate. Only managers answer these requests,
 //! except [`Engine::unlock`].
 
-use bollard::models::{SwarmSpec, SwarmSpecCaConfig, SwarmSpecEncryptionConfig, TlsInfo};
 use secrecy::{ExposeSecret, SecretString};
 use skep_agent::facts::SwarmState;
-use skep_docker::{request, unlock_key};
+use skep_docker::{ClusterInfo, Member, Settings, request, unlock_key};
 
 use super::{Engine, Error};
 
@@ -25,10 +24,21 @@ pub struct Tokens {
 }
 
 /// Which secrets the managers replace in a request.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Replace {
-    pub(super) tokens: bool,
-    pub(super) unlock_key: bool,
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Replace {
+    Nothing,
+    Tokens,
+    UnlockKey,
+}
+
+impl Replace {
+    pub(super) fn query(self) -> &'static str {
+        match self {
+            Self::Nothing => "",
+            Self::Tokens => "&rotateWorkerToken=true&rotateManagerToken=true",
+            Self::UnlockKey => "&rotateManagerUnlockKey=true",
+        }
+    }
 }
 
 /// How far the replacement of the root certificate is.
@@ -49,9 +59,9 @@ impl Engine {
     /// Fails if the engine is not a manager, or if the swarm has no leader.
     pub async fn tokens(&self) -> Result<Tokens, Error> {
         const DOING: &str = "return the join tokens";
-        let inspect = async || self.limits.request(DOING, self.docker.inspect_swarm()).await.map(Some);
+        let inspect = async || self.api.get(DOING, "/swarm").await.map(Some);
         let swarm = self.limits.settled(DOING, inspect).await?;
-        let tokens = swarm.join_tokens.and_then(|tokens| tokens.worker.zip(tokens.manager));
+        let tokens = ClusterInfo(&swarm).tokens();
         let (worker, manager) = tokens.ok_or_else(|| Error::answer(DOING, "it has no join tokens"))?;
         Ok(Tokens { worker: worker.into(), manager: manager.into() })
     }
@@ -61,8 +71,7 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn replace_tokens(&self) -> Result<(), Error> {
-        let replace = Replace { tokens: true, unlock_key: false };
-        self.update_swarm("replace the join tokens", replace, |_| ()).await.map(drop)
+        self.update_swarm("replace the join tokens", Replace::Tokens, |_| ()).await.map(drop)
     }
 
     /// Sets whether managers need the unlock key whenever their engine starts. Returns how it was before.
@@ -70,15 +79,8 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn set_autolock(&self, on: bool) -> Result<bool, Error> {
-        let lock = |spec: &mut SwarmSpec| {
-            let encryption = spec.encryption_config.get_or_insert_default();
-            if encryption.auto_lock_managers.unwrap_or_default() != on {
-                encryption.auto_lock_managers = Some(on);
-            }
-        };
-        let before = self.update_swarm("change the lock of the swarm", Replace::default(), lock).await?;
-        let locked = |config: SwarmSpecEncryptionConfig| config.auto_lock_managers.unwrap_or_default();
-        Ok(before.encryption_config.is_some_and(locked))
+        let lock = |swarm: &mut Settings| swarm.set_autolock(on);
+        Ok(self.update_swarm("change the lock of the swarm", Replace::Nothing, lock).await?.has_autolock())
     }
 
     /// Replaces the unlock key. Managers that are off still need the old one.
@@ -86,8 +88,7 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn replace_unlock_key(&self) -> Result<(), Error> {
-        let replace = Replace { tokens: false, unlock_key: true };
-        self.update_swarm("replace the unlock key", replace, |_| ()).await.map(drop)
+        self.update_swarm("replace the unlock key", Replace::UnlockKey, |_| ()).await.map(drop)
     }
 
     /// The key that managers need whenever their engine starts. None if they need none.
@@ -96,7 +97,6 @@ impl Engine {
     /// Fails if the engine is not a manager, or if the swarm has no leader.
     pub async fn unlock_key(&self) -> Result<Option<SecretString>, Error> {
         const DOING: &str = "return the unlock key";
-        // bollard has no request for the key.
         let ask = async || self.api.get(DOING, "/swarm/unlockkey").await.map(Some);
         let answer = self.limits.settled(DOING, ask).await?;
         Ok(unlock_key(&answer).map(SecretString::from))
@@ -125,26 +125,22 @@ impl Engine {
     pub async fn replace_root(&self) -> Result<String, Error> {
         const DOING: &str = "replace the root certificate";
         let (issuer, now) = (self.issuer().await?, jiff::Timestamp::now().as_second());
-        let swarm = self.limits.request(DOING, self.docker.inspect_swarm()).await?;
-        let begun =
-            swarm.spec.as_ref().and_then(|spec| spec.labels.as_ref()?.get(ROOT_LABEL)?.split_once(' '));
+        let swarm = self.api.get(DOING, "/swarm").await?;
+        let begun = ClusterInfo(&swarm).labels().get(ROOT_LABEL).and_then(|label| label.split_once(' '));
         if let Some((at, old)) = begun
             && at.parse().is_ok_and(|at| (now - SAME_REPLACEMENT..=now).contains(&at))
         {
             return Ok(old.to_owned());
         }
-        if swarm.root_rotation_in_progress.unwrap_or_default() {
+        if ClusterInfo(&swarm).is_rotating() {
             return Ok(issuer);
         }
-        let before = swarm.spec.and_then(|spec| spec.ca_config?.force_rotate).unwrap_or_default();
-        let renew = |spec: &mut SwarmSpec| {
-            spec.labels.get_or_insert_default().insert(ROOT_LABEL.to_owned(), format!("{now} {issuer}"));
-            let kept = spec.ca_config.take().unwrap_or_default();
-            // Without a certificate in the request, the managers make a new one.
-            let none = SwarmSpecCaConfig { signing_ca_cert: None, signing_ca_key: None, ..kept };
-            spec.ca_config = Some(SwarmSpecCaConfig { force_rotate: Some(before + 1), ..none });
+        let before = Settings::of(&swarm).rotations();
+        let renew = |swarm: &mut Settings| {
+            swarm.set_label(ROOT_LABEL, &format!("{now} {issuer}"));
+            swarm.set_rotations(before + 1);
         };
-        self.update_swarm(DOING, Replace::default(), renew).await?;
+        self.update_swarm(DOING, Replace::Nothing, renew).await?;
         Ok(issuer)
     }
 
@@ -153,8 +149,8 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn end_root_change(&self) -> Result<(), Error> {
-        let end = |spec: &mut SwarmSpec| drop(spec.labels.get_or_insert_default().remove(ROOT_LABEL));
-        self.update_swarm("replace the root certificate", Replace::default(), end).await.map(drop)
+        let end = |swarm: &mut Settings| drop(swarm.remove_label(ROOT_LABEL));
+        self.update_swarm("replace the root certificate", Replace::Nothing, end).await.map(drop)
     }
 
     /// How far the replacement of the root certificate is. `before` is the [issuer](Self::issuer) before it.
@@ -163,14 +159,12 @@ impl Engine {
     /// Fails if the engine does not answer.
     pub async fn root_change(&self, before: &str) -> Result<RootChange, Error> {
         const DOING: &str = "report the root certificate";
-        let swarm = self.limits.request(DOING, self.docker.inspect_swarm()).await?;
+        let swarm = self.api.get(DOING, "/swarm").await?;
         let nodes = self.list(DOING).await?;
-        let is_new = |info: &TlsInfo| info.cert_issuer_public_key.as_deref().is_some_and(|key| key != before);
-        let certificates = nodes.iter().filter_map(|node| node.description.as_ref()?.tls_info.as_ref());
-        let goes_on = swarm.root_rotation_in_progress.unwrap_or_default();
+        let swarm = ClusterInfo(&swarm);
         Ok(RootChange {
-            done: !goes_on && swarm.tls_info.as_ref().is_some_and(is_new),
-            renewed: certificates.filter(|info| is_new(info)).count(),
+            done: !swarm.is_rotating() && swarm.issuer().is_some_and(|issuer| issuer != before),
+            renewed: nodes.iter().filter_map(Member::issuer).filter(|issuer| *issuer != before).count(),
             nodes: nodes.len(),
         })
     }
@@ -181,8 +175,8 @@ impl Engine {
     /// Fails if the engine does not answer.
     pub async fn issuer(&self) -> Result<String, Error> {
         const DOING: &str = "report the root certificate";
-        let swarm = self.limits.request(DOING, self.docker.inspect_swarm()).await?;
-        let key = swarm.tls_info.and_then(|info| info.cert_issuer_public_key);
+        let swarm = self.api.get(DOING, "/swarm").await?;
+        let key = ClusterInfo(&swarm).issuer().map(str::to_owned);
         key.ok_or_else(|| Error::answer(DOING, "it has no certificate"))
     }
 }

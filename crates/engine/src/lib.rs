@@ -1,14 +1,12 @@
-//! Talks to the Docker engine of a node, through a relay of the agent. No other module uses bollard.
+//! Talks to the Docker engine of a node, through a relay of the agent.
 //!
-//! No other module handles join tokens either. bollard's models show them in their `Debug` form, and bollard logs whole
-//! bodies at debug level. So never format these models, and never install a logger that receives bollard's records.
+//! No other crate handles join tokens. They are in the bodies of requests and answers, so never log those.
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
 mod api;
 mod binding;
 mod containers;
-mod convert;
 mod depart;
 mod drain;
 mod error;
@@ -16,10 +14,9 @@ mod exec;
 mod images;
 mod keys;
 mod manager;
-mod pipeline;
-
 mod networks;
 mod pause;
+mod pipeline;
 mod plugins;
 mod restoring;
 mod tasks;
@@ -27,27 +24,23 @@ mod time_limits;
 mod transport;
 mod volumes;
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
 
-use bollard::models::{SwarmInfo, SwarmInitRequest, SwarmSpec, SwarmSpecOrchestration};
-use bollard::{API_DEFAULT_VERSION, Docker};
-use secrecy::SecretString;
-use skep_agent::facts::SwarmState;
-use skep_docker::GatewayBridge;
+use secrecy::{ExposeSecret, SecretString};
+use serde_json::Value;
+use skep_agent::facts::{SwarmState, SwarmView};
+use skep_docker::{GatewayBridge, Info};
 use skep_plan::cluster::{SWARM_LABEL, TASK_HISTORY_LABEL};
 
 pub use api::{Api, query};
 pub use binding::Binding;
-use binding::{forced, join_request};
 pub use error::Error;
 pub use exec::take_frame;
 pub use keys::{RootChange, Tokens};
 pub use plugins::Plugin;
 pub use time_limits::TimeLimits;
 pub use transport::Stream;
-
-pub use skep_stack::recovery::Running;
 
 /// The socket of every engine.
 pub const SOCKET: &str = "/var/run/docker.sock";
@@ -61,8 +54,6 @@ const TASK_HISTORY: i64 = 5;
 /// The Docker engine of one node.
 #[derive(Debug)]
 pub struct Engine {
-    docker: Docker,
-    /// For requests that bollard does not have.
     api: Api,
     limits: TimeLimits,
 }
@@ -82,41 +73,14 @@ pub struct Init<'a> {
     pub task_history: Option<i64>,
 }
 
-/// What an engine reports about its own membership.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Local {
-    /// Its state.
-    pub state: SwarmState,
-    /// Its node ID; empty outside a swarm.
-    pub node_id: String,
-    /// The IP address it advertises; empty outside a swarm.
-    pub addr: String,
-    /// Whether it is a manager that answers for the swarm.
-    pub control: bool,
-    /// The error message of the engine. Empty if all is well.
-    pub error: String,
-    /// The swarm's ID, which only managers know.
-    pub cluster: String,
-}
-
 impl Engine {
     /// Checks that an engine answers. All requests share the relay of `api`.
     ///
     /// # Errors
     /// Fails if the relay cannot be opened, or if the engine does not answer.
     pub async fn connect(api: Api) -> Result<Self, Error> {
-        const DOING: &str = "answer";
-        let relay = Arc::clone(&api.relay);
-        let send = move |request| Arc::clone(&relay).request(request);
-        let seconds = api.limits.request.as_secs().max(1);
-        let docker =
-            Docker::connect_with_custom_transport(send, Some(transport::BASE), seconds, API_DEFAULT_VERSION)
-                .map_err(|error| Error::from_api(DOING, error))?;
-        Ok(Self {
-            docker: api.limits.request(DOING, docker.negotiate_version()).await?,
-            limits: api.limits,
-            api,
-        })
+        api.get("answer", "/version").await?;
+        Ok(Self { limits: api.limits, api })
     }
 
     /// The same engine, for requests that are answered in JSON.
@@ -129,30 +93,13 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn init(&self, init: &Init<'_>) -> Result<(), Error> {
-        let pool = (!init.address_pool.is_empty()).then(|| init.address_pool.to_vec());
         // If there is a pool but no size, the engine uses size 0.
-        let size = init.subnet_size.or_else(|| pool.as_ref().map(|_| SUBNET_SIZE));
-        let orchestration =
-            init.task_history.map(|kept| SwarmSpecOrchestration { task_history_retention_limit: Some(kept) });
-        let name = (SWARM_LABEL.to_owned(), init.name.to_owned());
-        let default_history =
-            init.task_history.map(|_| (TASK_HISTORY_LABEL.to_owned(), TASK_HISTORY.to_string()));
-        let binding = Binding::usual(init.advertise);
-        let request = SwarmInitRequest {
-            listen_addr: Some(binding.listen()),
-            advertise_addr: Some(binding.advertised()),
-            default_addr_pool: pool,
-            subnet_size: size.map(u32::from),
-            spec: Some(SwarmSpec {
-                name: Some("default".to_owned()),
-                labels: Some([name].into_iter().chain(default_history).collect()),
-                orchestration,
-                ..SwarmSpec::default()
-            }),
-            ..SwarmInitRequest::default()
-        };
-        self.limits.request("make a swarm", self.docker.init_swarm(request)).await?;
-        Ok(())
+        let size = init.subnet_size.or((!init.address_pool.is_empty()).then_some(SUBNET_SIZE));
+        let mut labels = BTreeMap::from([(SWARM_LABEL, init.name.to_owned())]);
+        labels.extend(init.task_history.map(|_| (TASK_HISTORY_LABEL, TASK_HISTORY.to_string())));
+        let request = Binding::usual(init.advertise).request();
+        let body = request.init(&labels, init.address_pool, size, init.task_history);
+        self.api.post("make a swarm", "/swarm/init", &body, None).await.map(drop)
     }
 
     /// Makes this manager the only one of its swarm. The swarm keeps what it holds.
@@ -161,7 +108,7 @@ impl Engine {
     /// If the engine refuses, or does not lead in time.
     pub async fn recover_at(&self, binding: &Binding) -> Result<(), Error> {
         const DOING: &str = "start the swarm again";
-        match self.limits.request(DOING, self.docker.init_swarm(forced(binding))).await {
+        match self.api.post(DOING, "/swarm/init", &binding.request().force(), None).await {
             Err(Error::Refused { message, .. }) if message.contains(OPTIONS_KEPT) => {}
             answer => drop(answer?),
         }
@@ -180,8 +127,7 @@ impl Engine {
         binding: &Binding,
     ) -> Result<(), Error> {
         self.make_gateway_bridge(binding).await?;
-        let request = self.docker.join_swarm(join_request(remotes, token, binding));
-        self.follow_join(self.limits.request("join", request).await).await
+        self.join(&binding.request().join(&remotes, token.expose_secret())).await
     }
 
     /// Creates the members' `docker_gwbridge`, unless the engine has one. At the join, it would create its own.
@@ -196,10 +142,10 @@ impl Engine {
         self.api.post(DOING, "/networks/create", &request, None).await.map(drop)
     }
 
-    /// Waits for the join to which the engine has given this answer.
-    async fn follow_join(&self, answer: Result<(), Error>) -> Result<(), Error> {
-        match answer {
-            Ok(()) => self.await_active().await,
+    /// Sends a request to join, and waits for its end.
+    async fn join(&self, request: &Value) -> Result<(), Error> {
+        match self.api.post("join", "/swarm/join", request, None).await {
+            Ok(_) => self.await_active().await,
             Err(error) if error.leaves_join_open() => match self.await_active().await {
                 // The join has not started at all. The first error says why.
                 Err(Error::NotJoined { cause }) if cause.is_empty() => Err(error),
@@ -247,19 +193,11 @@ impl Engine {
     ///
     /// # Errors
     /// Fails if the engine does not answer.
-    pub async fn local(&self) -> Result<Local, Error> {
+    pub async fn local(&self) -> Result<SwarmView, Error> {
         const DOING: &str = "report its state";
-        let info = self.limits.request(DOING, self.docker.info()).await?;
-        let swarm: SwarmInfo = info.swarm.unwrap_or_default();
-        Ok(Local {
-            state: convert::state(swarm.local_node_state)
-                .ok_or_else(|| Error::answer(DOING, "it has no swarm state"))?,
-            node_id: swarm.node_id.unwrap_or_default(),
-            addr: swarm.node_addr.unwrap_or_default(),
-            control: swarm.control_available.unwrap_or_default(),
-            error: swarm.error.unwrap_or_default(),
-            cluster: swarm.cluster.and_then(|cluster| cluster.id).unwrap_or_default(),
-        })
+        let info = self.api.get(DOING, "/info").await?;
+        let swarm = Info(&info).swarm().ok_or_else(|| Error::answer(DOING, "it has no swarm state"))?;
+        SwarmView::read(swarm).map_err(|cause| Error::answer(DOING, &cause))
     }
 
     /// This node's ID.
@@ -277,17 +215,12 @@ impl Engine {
     /// Fails if the engine does not answer.
     pub async fn manages(&self) -> Result<Option<String>, Error> {
         let local = self.local().await?;
-        Ok((local.control && local.error.is_empty()).then_some(local.cluster))
+        Ok(if local.error.is_empty() { local.cluster.map(|cluster| cluster.id) } else { None })
     }
 }
 
-/// Part of the engine's answer to [`forced_request`] if the swarm runs again.
+/// Part of the engine's answer to [`Binding::forced_request`] if the swarm runs again.
 pub const OPTIONS_KEPT: &str = "error updating cluster settings";
-
-/// [`Binding::forced_request`] with Docker's defaults.
-pub fn forced_request(advertise: IpAddr) -> String {
-    Binding::usual(advertise).forced_request()
-}
 
 #[cfg(test)]
 mod fake;

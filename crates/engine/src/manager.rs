@@ -2,18 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bollard::models::{Node, NodeSpec, NodeSpecRoleEnum, SwarmSpec};
-use bollard::query_parameters::{
-    DeleteNodeOptionsBuilder, ListNodesOptions, UpdateNodeOptionsBuilder, UpdateSwarmOptionsBuilder,
-};
 use skep_agent::facts::SwarmNode;
+use skep_docker::{Member, MemberRole, Reachability, Settings};
 use skep_inventory::model::Role;
 use skep_plan::cluster::membership::{can_vote, is_manager, is_reachable, is_ready};
 use skep_plan::cluster::quorum::{Managers, Shift};
 use skep_plan::cluster::{SWARM_LABEL, TASK_HISTORY_LABEL};
 
 use super::keys::Replace;
-use super::{Engine, Error, convert};
+use super::{Engine, Error};
 
 impl Engine {
     /// The addresses at which nodes can join: `IP:port` of each manager that answers. The engine must be a manager.
@@ -23,7 +20,9 @@ impl Engine {
     pub async fn manager_addresses(&self) -> Result<Vec<String>, Error> {
         const DOING: &str = "list the managers";
         let nodes = self.list(DOING).await?;
-        let addresses: Vec<String> = nodes.iter().filter_map(convert::manager_address).collect();
+        let reachable = nodes.iter().filter(|node| node.reachability() == Some(Reachability::Reachable));
+        let addresses = reachable.map(Member::manager_address).filter(|address| !address.is_empty());
+        let addresses = Vec::from_iter(addresses.map(str::to_owned));
         (!addresses.is_empty()).then_some(addresses).ok_or(Error::answer(DOING, "no manager is reachable"))
     }
 
@@ -32,7 +31,7 @@ impl Engine {
     /// # Errors
     /// Fails if the engine is not a manager, or if the swarm has no leader.
     pub async fn nodes(&self) -> Result<Vec<SwarmNode>, Error> {
-        Ok(self.list("list the nodes").await?.into_iter().map(convert::node).collect())
+        Ok(self.list("list the nodes").await?.iter().map(SwarmNode::from).collect())
     }
 
     /// The record of a member. None if the swarm has none with this ID.
@@ -49,7 +48,8 @@ impl Engine {
     /// Fails like [`Self::nodes`].
     pub async fn sees_ready(&self, node_id: &str) -> Result<bool, Error> {
         // This checks the role on record. A node that should be a manager is one only when the others reach it.
-        let ready = |node: &SwarmNode| is_ready(node) && (node.role != "manager" || is_reachable(node));
+        let ready =
+            |node: &SwarmNode| is_ready(node) && (node.role != MemberRole::Manager || is_reachable(node));
         Ok(self.nodes().await?.iter().any(|node| node.id == node_id && ready(node)))
     }
 
@@ -73,13 +73,15 @@ impl Engine {
         labels: &BTreeMap<String, String>,
         remove: &BTreeSet<String>,
     ) -> Result<BTreeMap<String, String>, Error> {
-        let set = |spec: &mut NodeSpec| {
-            let all = spec.labels.get_or_insert_default();
-            all.retain(|key, _| !remove.contains(key));
-            all.extend(labels.iter().map(|(key, value)| (key.clone(), value.clone())));
+        let set = |member: &mut Settings| {
+            for key in remove {
+                member.remove_label(key);
+            }
+            for (key, value) in labels {
+                member.set_label(key, value);
+            }
         };
-        let before = self.update_node("label the node", node_id, set).await?;
-        Ok(before.labels.unwrap_or_default().into_iter().collect())
+        Ok(self.update_node("label the node", node_id, set).await?.labels().to_map())
     }
 
     /// Changes the role of a member, and waits until the member has it. Returns the role that it had before. The engine
@@ -91,10 +93,10 @@ impl Engine {
         if role == Role::Worker {
             return self.demote(node_id).await;
         }
-        let promoted = |spec: &mut NodeSpec| spec.role = Some(NodeSpecRoleEnum::MANAGER);
+        let promoted = |member: &mut Settings| member.set_role(MemberRole::Manager);
         let before = self.update_node("promote the node", node_id, promoted).await?;
         self.await_ready(node_id).await?;
-        Ok(if before.role == Some(NodeSpecRoleEnum::MANAGER) { Role::Manager } else { Role::Worker })
+        Ok(if before.role() == MemberRole::Manager { Role::Manager } else { Role::Worker })
     }
 
     /// Demotes a manager, if the others then have a quorum. The plan checked this too, but an earlier step may have
@@ -128,10 +130,8 @@ impl Engine {
     pub async fn remove_node(&self, node_id: &str, force: bool) -> Result<(), Error> {
         const DOING: &str = "remove the node's record";
         let removed = self.limits.settled(DOING, async || {
-            let options = DeleteNodeOptionsBuilder::default().force(force).build();
-            match self.limits.request(DOING, self.docker.delete_node(node_id, Some(options))).await {
+            match self.api.delete(DOING, &format!("/nodes/{node_id}?force={force}")).await {
                 Ok(()) => Ok(Some(())),
-                Err(error) if error.is_unknown() => Ok(Some(())),
                 // The node has left and will never notice its demotion, so skep does not wait for that.
                 Err(error) if force && error.wants_a_worker() => {
                     self.update_node(DOING, node_id, demoted).await.map(|_| None)
@@ -155,10 +155,8 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn label_swarm(&self, key: &str, value: &str) -> Result<(), Error> {
-        let label = |spec: &mut SwarmSpec| {
-            spec.labels.get_or_insert_default().insert(key.to_owned(), value.to_owned());
-        };
-        self.update_swarm("label the swarm", Replace::default(), label).await.map(drop)
+        let label = |swarm: &mut Settings| swarm.set_label(key, value);
+        self.update_swarm("label the swarm", Replace::Nothing, label).await.map(drop)
     }
 
     /// Removes the label of [`Engine::adopt`]. The engine must be a manager.
@@ -171,8 +169,8 @@ impl Engine {
 
     /// Removes a label of the swarm. The engine must be a manager.
     pub async fn unlabel_swarm(&self, key: &str) -> Result<(), Error> {
-        let unlabel = |spec: &mut SwarmSpec| drop(spec.labels.get_or_insert_default().remove(key));
-        self.update_swarm("remove the label of the swarm", Replace::default(), unlabel).await.map(drop)
+        let unlabel = |swarm: &mut Settings| drop(swarm.remove_label(key));
+        self.update_swarm("remove the label of the swarm", Replace::Nothing, unlabel).await.map(drop)
     }
 
     /// Sets how many finished tasks the swarm keeps per slot. Returns the number before. The engine must be a manager.
@@ -180,84 +178,71 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn configure(&self, task_history: i64) -> Result<Option<i64>, Error> {
-        let keep = |spec: &mut SwarmSpec| {
-            let before =
-                spec.orchestration.get_or_insert_default().task_history_retention_limit.replace(task_history);
+        let keep = |swarm: &mut Settings| {
+            let before = swarm.task_history();
+            swarm.set_task_history(task_history);
             // The label lets a later run go back, if the inventory no longer has a number.
-            let labels = spec.labels.get_or_insert_default();
-            let original = labels.remove(TASK_HISTORY_LABEL).or(before.map(|number| number.to_string()));
+            let original = swarm.remove_label(TASK_HISTORY_LABEL).or(before.map(|number| number.to_string()));
             if let Some(original) = original.filter(|original| *original != task_history.to_string()) {
-                labels.insert(TASK_HISTORY_LABEL.to_owned(), original);
+                swarm.set_label(TASK_HISTORY_LABEL, &original);
             }
         };
-        let before = self.update_swarm("set the swarm's options", Replace::default(), keep).await?;
-        Ok(before.orchestration.and_then(|orchestration| orchestration.task_history_retention_limit))
+        Ok(self.update_swarm("set the swarm's options", Replace::Nothing, keep).await?.task_history())
     }
 
     /// The records of all members. A manager that is just becoming or no longer the leader may return an empty list
     /// without an error. The list must contain at least that manager, so skep asks again.
-    pub(super) async fn list(&self, doing: &'static str) -> Result<Vec<Node>, Error> {
+    pub(super) async fn list(&self, doing: &'static str) -> Result<Vec<Member>, Error> {
         let listed = self.limits.settled(doing, async || {
-            let nodes = self.limits.request(doing, self.docker.list_nodes(None::<ListNodesOptions>)).await?;
+            let nodes: Vec<Member> = self.api.objects(doing, "/nodes").await?;
             Ok((!nodes.is_empty()).then_some(nodes))
         });
         listed.await
     }
 
-    /// Reads a node's specification, changes it and writes it back. Tries again if somebody else has changed it in
-    /// between. Returns the specification before the change.
+    /// Changes the settings of a member. Returns those before the change.
     pub(super) async fn update_node(
         &self,
         doing: &'static str,
         node_id: &str,
-        change: impl Fn(&mut NodeSpec),
-    ) -> Result<NodeSpec, Error> {
-        let updated = self.limits.settled(doing, async || {
-            let node = self.limits.request(doing, self.docker.inspect_node(node_id)).await?;
-            let version = convert::version(doing, node.version)?;
-            let before = node.spec.unwrap_or_default();
-            let mut spec = before.clone();
-            change(&mut spec);
-            if spec == before {
-                return Ok(Some(before));
-            }
-            let options = UpdateNodeOptionsBuilder::default().version(version).build();
-            let update = self.docker.update_node(node_id, spec, options);
-            self.limits.request(doing, update).await.map(|()| Some(before))
-        });
-        updated.await
+        change: impl Fn(&mut Settings),
+    ) -> Result<Settings, Error> {
+        self.update(doing, &format!("/nodes/{node_id}"), "", &change).await
     }
 
-    /// Reads the swarm's specification, changes it and writes it back, and replaces secrets if wanted. Tries again if
-    /// somebody else has changed it in between. Returns the specification before the change.
+    /// Changes the settings of the swarm, and replaces secrets if wanted. Returns the settings before the change.
     pub(super) async fn update_swarm(
         &self,
         doing: &'static str,
         replace: Replace,
-        change: impl Fn(&mut SwarmSpec),
-    ) -> Result<SwarmSpec, Error> {
+        change: impl Fn(&mut Settings),
+    ) -> Result<Settings, Error> {
+        self.update(doing, "/swarm", replace.query(), &change).await
+    }
+
+    /// Reads settings, changes them and writes them back. Tries again if somebody else has changed them in between. With
+    /// `options` for its query, the request is sent although the settings stay.
+    async fn update(
+        &self,
+        doing: &'static str,
+        object: &str,
+        options: &str,
+        change: &impl Fn(&mut Settings),
+    ) -> Result<Settings, Error> {
         let updated = self.limits.settled(doing, async || {
-            let swarm = self.limits.request(doing, self.docker.inspect_swarm()).await?;
-            let version = convert::version(doing, swarm.version)?;
-            let before = swarm.spec.unwrap_or_default();
-            let mut spec = before.clone();
-            change(&mut spec);
-            if spec == before && replace == Replace::default() {
-                return Ok(Some(before));
+            let before = Settings::of(&self.api.get(doing, object).await?);
+            let mut after = before.clone();
+            change(&mut after);
+            if after != before || !options.is_empty() {
+                let path = format!("{object}/update?version={}{options}", before.version);
+                self.api.post(doing, &path, &after.json, None).await?;
             }
-            let options = UpdateSwarmOptionsBuilder::default()
-                .version(version)
-                .rotate_worker_token(replace.tokens)
-                .rotate_manager_token(replace.tokens)
-                .rotate_manager_unlock_key(replace.unlock_key)
-                .build();
-            let update = self.docker.update_swarm(spec, options);
-            self.limits.request(doing, update).await.map(|()| Some(before))
+            Ok(Some(before))
         });
         updated.await
     }
 }
 
-fn demoted(spec: &mut NodeSpec) {
-    spec.role = Some(NodeSpecRoleEnum::WORKER);
+fn demoted(member: &mut Settings) {
+    member.set_role(MemberRole::Worker);
 }

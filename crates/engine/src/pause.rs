@@ -71,7 +71,7 @@ mod tests {
         let engine = swarm();
         let engine = engine.connect(EAGER).await.unwrap();
         let availabilities = async || -> BTreeSet<String> {
-            engine.nodes().await.unwrap().into_iter().map(|node| node.availability).collect()
+            engine.nodes().await.unwrap().into_iter().map(|node| node.availability.to_string()).collect()
         };
         engine.pause_tasks().await.unwrap();
         assert_eq!(availabilities().await, BTreeSet::from(["drain".to_owned()]));

@@ -1,14 +1,11 @@
 //! A swarm that was started from a backup, and whose members are paused until the restore is finished.
 
-use bollard::models::{NodeSpec, NodeSpecAvailabilityEnum as Availability};
 use futures_util::future::try_join_all;
-use secrecy::SecretString;
-use serde_json::json;
-use skep_docker::{ClusterInfo, request};
-use skep_plan::cluster::AVAILABILITY_LABEL;
+use secrecy::{ExposeSecret, SecretString};
+use skep_docker::{Availability, ClusterInfo, Settings, request};
 use skep_plan::cluster::restoring::RESTORING_LABEL;
 
-use super::{Api, Binding, Engine, Error, join_request};
+use super::{Api, Binding, Engine, Error, drain};
 
 impl Api {
     /// Whether a restore of the swarm is not finished. The engine must be a manager.
@@ -34,9 +31,7 @@ impl Engine {
         binding: &Binding,
     ) -> Result<(), Error> {
         self.make_gateway_bridge(binding).await?;
-        // bollard's request has no availability.
-        let body = request::paused(json!(join_request(remotes, token, binding)));
-        self.follow_join(self.api.post("join", "/swarm/join", &body, None).await.map(drop)).await
+        self.join(&request::paused(binding.request().join(&remotes, token.expose_secret()))).await
     }
 
     /// Activates these members at once, so that the tasks spread over all of them. Then notes that the restore is
@@ -45,13 +40,8 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn end_restore(&self, node_ids: &[String]) -> Result<(), Error> {
+        let activated = |member: &mut Settings| drain::make(member, Availability::Active);
         try_join_all(node_ids.iter().map(|id| self.update_node("activate the node", id, activated))).await?;
         self.unlabel_swarm(RESTORING_LABEL).await
     }
-}
-
-fn activated(spec: &mut NodeSpec) {
-    spec.availability = Some(Availability::ACTIVE);
-    // A run that was killed while it had drained the member would pause it again.
-    spec.labels.get_or_insert_default().remove(AVAILABILITY_LABEL);
 }

@@ -3,9 +3,8 @@
 use serde_json::{Value, json};
 use skep_docker::{Config, Member, Network, Spec, SwarmSnapshot, Task, read_all};
 use skep_stack::jobs::RECORD_LABEL;
-use skep_stack::recovery::{self, Running};
 
-use super::{Api, Engine, Error};
+use super::{Api, Error};
 
 /// Its filter is `{"scope":["swarm"]}`.
 const SWARM_NETWORKS: &str = "/networks?filters=%7B%22scope%22%3A%5B%22swarm%22%5D%7D";
@@ -67,27 +66,5 @@ impl Api {
     /// Reads a list of objects of one kind.
     pub async fn objects<T: From<Value>>(&self, doing: &'static str, path: &str) -> Result<Vec<T>, Error> {
         self.list(doing, path).await.map(read_all)
-    }
-}
-
-impl Engine {
-    /// How many tasks of each service run. The engine must be a manager.
-    ///
-    /// # Errors
-    /// If the engine is not a manager or the swarm has no leader.
-    pub async fn running_tasks(&self) -> Result<Running, Error> {
-        Ok(recovery::running(&self.api.task_snapshot().await?))
-    }
-
-    /// Waits until as many tasks run as `before`, or as many as are still wanted. With `moved`, ignores tasks that no
-    /// other node can run, and tasks of global services. The engine must be a manager.
-    ///
-    /// # Errors
-    /// Fails if the tasks do not run in time.
-    pub async fn await_tasks(&self, before: &Running, moved: bool) -> Result<(), Error> {
-        let are_back = async || {
-            Ok(recovery::short(before, &self.api.task_snapshot().await?, moved).is_empty().then_some(()))
-        };
-        self.limits.drained("run the services' tasks again", are_back).await
     }
 }

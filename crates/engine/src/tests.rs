@@ -4,6 +4,7 @@ use std::io;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 use skep_agent::facts::SwarmNode;
+use skep_docker::{Availability, MemberRole, MemberState, Reachability};
 use skep_inventory::model::Role;
 
 use super::fake::{Answer, Asked, EAGER, Fake, ONCE, info, ok, refuse};
@@ -76,7 +77,7 @@ async fn an_engine_that_never_answers_is_given_up_with_its_relay() {
     let fake = script(vec![("GET /info", || Answer::Silence), ("GET /info", || info("inactive", ""))]);
     let engine = fake.connect(EAGER).await.unwrap();
     let given_up = TimeLimits { request: std::time::Duration::ZERO, ..EAGER };
-    let silent = given_up.request("answer", async { engine.docker.info().await }).await;
+    let silent = Api { limits: given_up, ..engine.api.clone() }.get("answer", "/info").await;
     assert!(matches!(silent, Err(Error::Timeout { .. })));
     assert_eq!(engine.local().await.unwrap().state, SwarmState::Inactive);
 }
@@ -290,12 +291,12 @@ async fn nodes_are_told_in_our_words() {
     let expected = SwarmNode {
         id: "a".to_owned(),
         hostname: "board".to_owned(),
-        role: "manager".to_owned(),
-        availability: "drain".to_owned(),
-        state: "ready".to_owned(),
+        role: MemberRole::Manager,
+        availability: Availability::Drain,
+        state: MemberState::Ready,
         addr: "192.168.2.1".to_owned(),
         leader: true,
-        reachability: Some("reachable".to_owned()),
+        reachability: Some(Reachability::Reachable),
         labels: [("skep.node".to_owned(), "n1".to_owned())].into(),
         engine_version: "20.10.24".to_owned(),
         architecture: "aarch64".to_owned(),
@@ -475,7 +476,7 @@ async fn a_worker_is_promoted_and_waited_for() {
     engine.set_role("b", Role::Worker).await.unwrap();
     engine.set_role("b", Role::Manager).await.unwrap();
     let b = engine.nodes().await.unwrap().into_iter().find(|node| node.id == "b").unwrap();
-    assert_eq!((b.role.as_str(), b.reachability.as_deref()), ("manager", Some("reachable")));
+    assert_eq!((b.role.as_str(), b.reachability), ("manager", Some(Reachability::Reachable)));
 }
 
 #[tokio::test]
@@ -530,7 +531,7 @@ async fn the_swarms_own_options_are_changed_beside_others() {
     engine.configure(2).await.unwrap();
     engine.configure(5).await.unwrap();
     let path = &fake.paths()[1];
-    assert!(path.starts_with("POST /swarm/update?version=11&") && !path.contains("=true"), "{path}");
+    assert!(path.ends_with("POST /swarm/update?version=11"), "{path}");
     let bodies: Vec<Value> =
         fake.asked().into_iter().filter(|asked| asked.method == "POST").map(|asked| asked.body).collect();
     assert_eq!(bodies.len(), 2, "what is there is not set again");

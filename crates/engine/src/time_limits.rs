@@ -42,14 +42,14 @@ impl Default for TimeLimits {
 
 impl TimeLimits {
     /// Waits for the answer to one request, its body included.
-    pub(super) async fn request<T>(
+    pub(super) async fn request<T, E: std::error::Error>(
         &self,
         doing: &'static str,
-        request: impl Future<Output = Result<T, bollard::errors::Error>>,
+        request: impl Future<Output = Result<T, E>>,
     ) -> Result<T, Error> {
         let begun = Instant::now();
         let answer = match timeout(self.request, request).await {
-            Ok(answer) => answer.map_err(|error| Error::from_api(doing, error)),
+            Ok(answer) => answer.map_err(|error| Error::relay(doing, &error)),
             Err(_) => Err(Error::Timeout { doing, after: self.request }),
         };
         let ms = begun.elapsed().as_millis();

@@ -7,30 +7,18 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use bollard::BollardRequest;
-use bollard::errors::Error as ApiError;
 use futures_util::future::BoxFuture;
-use hyper::body::Incoming;
+use http_body_util::Full;
+use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::{HOST, HeaderValue};
-use hyper::{Request, Response, Uri};
+use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Mutex;
 
-/// The address of the engine for bollard. Only the path of each URI reaches the engine.
-pub(super) const BASE: &str = "http://docker";
+type Body = Full<Bytes>;
 
-/// Names the type of a request's body, which bollard does not export.
-trait HasBody {
-    type Body;
-}
-
-impl<B> HasBody for Request<B> {
-    type Body = B;
-}
-
-type Body = <BollardRequest as HasBody>::Body;
+pub(super) type EngineRequest = Request<Body>;
 
 /// A connection to an engine.
 pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
@@ -65,11 +53,7 @@ impl Relay {
     }
 
     /// Sends one request; others wait for their turn.
-    pub(super) async fn request(
-        self: Arc<Self>,
-        request: BollardRequest,
-    ) -> Result<Response<Incoming>, ApiError> {
-        let mut request = to_engine(request)?;
+    pub(super) async fn request(&self, mut request: EngineRequest) -> io::Result<Response<Incoming>> {
         let mut open = self.open.lock().await;
         // The relay is taken out while it is in use. If a request is cancelled, its relay is dropped too.
         if let Some(mut relay) = open.take()
@@ -83,12 +67,12 @@ impl Relay {
                 // Only a request that was never sent is sent again, because an engine must not get one change twice.
                 Err(mut failure) => match failure.take_message() {
                     Some(unsent) => request = unsent,
-                    None => return Err(failure.into_error().into()),
+                    None => return Err(io::Error::other(failure.into_error())),
                 },
             }
         }
         let mut relay = self.dial().await?;
-        let response = relay.send_request(request).await?;
+        let response = relay.send_request(request).await.map_err(io::Error::other)?;
         *open = Some(relay);
         Ok(response)
     }
@@ -98,36 +82,11 @@ impl Relay {
         (self.dial)().await
     }
 
-    async fn dial(&self) -> Result<SendRequest<Body>, ApiError> {
+    async fn dial(&self) -> io::Result<SendRequest<Body>> {
         let stream = self.stream().await?;
-        let (relay, connection) = http1::handshake(TokioIo::new(stream)).await?;
+        let (relay, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         // This task ends when the relay is dropped or breaks. The request that fails gets the error.
         tokio::spawn(connection.with_upgrades());
         Ok(relay)
-    }
-}
-
-/// Gives a request the form that the engine needs: a `Host` header, and a path instead of a whole URI.
-fn to_engine(mut request: BollardRequest) -> Result<BollardRequest, ApiError> {
-    let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
-    *request.uri_mut() = without_version(path).parse::<Uri>()?;
-    request.headers_mut().insert(HOST, HeaderValue::from_static("docker"));
-    Ok(request)
-}
-
-/// Without a version in the path, an engine answers in its own, as it does for skep's other requests. One that is newer
-/// than bollard might refuse bollard's version.
-fn without_version(path: &str) -> &str {
-    path.strip_prefix("/v1.").map_or(path, |rest| rest.trim_start_matches(|it: char| it.is_ascii_digit()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_version_is_taken_from_a_path() {
-        assert_eq!(without_version("/v1.57/nodes/1?force=true"), "/nodes/1?force=true");
-        assert_eq!(without_version("/volumes/v1.2"), "/volumes/v1.2");
     }
 }

@@ -1,21 +1,11 @@
 //! Volumes of one engine.
 
 use serde_json::Value;
-use skep_agent::backup::volume::Volume;
 use skep_docker::Container;
 
 use super::{Api, Error, query};
 
 impl Api {
-    /// All volumes, with the containers that have them.
-    ///
-    /// # Errors
-    /// If the engine does not answer.
-    pub async fn volumes(&self) -> Result<Vec<Volume>, Error> {
-        let volumes = self.get("list the volumes", "/volumes").await?;
-        Ok(Volume::all(&volumes, &self.get("list the containers", "/containers/json?all=true").await?))
-    }
-
     /// The options that a volume was created with. None if the engine has no such volume.
     ///
     /// # Errors

@@ -96,6 +96,16 @@ pub enum Command {
     ImageLs,
     #[serde(rename = "image prune")]
     ImagePrune,
+    #[serde(rename = "node away")]
+    NodeAway,
+    #[serde(rename = "node lost")]
+    NodeLost,
+    #[serde(rename = "stack start")]
+    StackStart,
+    #[serde(rename = "stack stop")]
+    StackStop,
+    #[serde(rename = "volume rm")]
+    VolumeRm,
     Bundle,
     Outdated,
     Serve,
@@ -109,10 +119,7 @@ use Command::*;
 impl Command {
     /// Whether it makes the hosts as the inventory says, or shows how it would.
     pub fn follows_inventory(&self) -> bool {
-        match self {
-            Other(name) => name == "node lost",
-            known => matches!(known, Plan | Up | NodeAdd | NodePromote | NodeDemote | NodeReplace),
-        }
+        matches!(self, Plan | Up | NodeAdd | NodePromote | NodeDemote | NodeReplace | NodeLost)
     }
 
     /// Whether its result is a plan.

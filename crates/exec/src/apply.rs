@@ -152,7 +152,7 @@ pub async fn execute_allowed(
     restarted: mpsc::UnboundedSender<Restarted>,
 ) -> Executed {
     let promises = before.map(|swarm| plan.promises(swarm));
-    execute_steps(plan, plan.verdict(), promises, readings, means, Some(restarted)).await
+    execute_steps(plan, plan.verdict(), promises, readings, means, restarted).await
 }
 
 async fn execute_steps(
@@ -161,7 +161,7 @@ async fn execute_steps(
     promises: Option<Promises>,
     readings: &Readings,
     means: ExecuteOptions<'_>,
-    restarted: Option<mpsc::UnboundedSender<Restarted>>,
+    restarted: mpsc::UnboundedSender<Restarted>,
 ) -> Executed {
     let _change = stop::must_finish();
     let ExecuteOptions { sessions, swarm, managers, inventory, run, forks, sink, stop, downloads } = means;
@@ -207,7 +207,7 @@ struct Executor<'a> {
     stop: &'a Stop,
     downloads: &'a Downloads,
     forks: Semaphore,
-    restarted: Option<mpsc::UnboundedSender<Restarted>>,
+    restarted: mpsc::UnboundedSender<Restarted>,
     hand_overs: &'a [HandOver],
     baseline: outcome::Baseline,
     accounts: Mutex<Accounts>,
@@ -318,9 +318,9 @@ impl Executor<'_> {
                 let member = self.swarm.before_restart(node).await;
                 done.receipt = self.change(node, change).await?;
                 self.await_member(node, member.as_deref()).await?;
-                if let Some(restarted) = self.restarted.as_ref().filter(|_| member.is_some()) {
+                if member.is_some() {
                     let (answer, is_fit) = oneshot::channel();
-                    let _ = restarted.send((node.clone(), answer));
+                    let _ = self.restarted.send((node.clone(), answer));
                     is_fit.await.unwrap_or(Ok(()))?;
                 }
             }

@@ -4,7 +4,6 @@
 
 pub mod apply;
 pub mod content;
-pub mod data;
 pub mod download;
 pub mod fleet;
 pub mod host_keys;
@@ -15,8 +14,3 @@ pub mod scheduler;
 pub mod together;
 
 pub use crate::fleet::connect::connect_unless_silent;
-
-/// The folder of a Compose project. The library exports `apply`, but not this part of it.
-pub mod project {
-    pub use crate::apply::project::folder::*;
-}

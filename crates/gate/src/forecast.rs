@@ -5,11 +5,11 @@ use std::path::Path;
 
 use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::placement::may_start_on;
 use skep_plan::plan::Step;
 use skep_plan::plan::task_effect::Absence;
 use skep_stack::image_needs::Needs;
 use skep_stack::image_store::Store;
-use skep_stack::placement::may_start_on;
 use skep_stack::room::NoRoom;
 use skep_stack::twins::program;
 use skep_volumes::left_behind::Departure;

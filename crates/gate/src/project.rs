@@ -22,7 +22,6 @@ use skep_stack::compose::{Document, ProjectService};
 use skep_stack::listeners::Listener;
 use skep_stack::pins::Pin;
 use skep_stack::plan::{ProjectPlan, ServiceAction, ServicePlan, StackPlan};
-use skep_stack::project::Remembers;
 use skep_stack::workloads::{self, Workload};
 use skep_volumes::Catalog;
 
@@ -119,7 +118,7 @@ impl ProjectChange {
         while let Some(follower) = next_follower(deployed, &keys) {
             keys.push(follower.key.to_owned());
         }
-        keys.retain(|key| !deployed.memory().stopped.contains(key));
+        keys.retain(|key| !deployed.memory.stopped.contains(key));
         let mut change =
             Self::new(deployed.name(), node, Work::Restart(deployed.clone().into(), keys.clone()));
         for service in keys.iter().filter_map(|key| deployed.service(key)) {
@@ -136,7 +135,7 @@ impl ProjectChange {
         mut keys: Vec<String>,
         wish: Wish,
     ) -> Self {
-        let memory = deployed.memory();
+        let memory = &deployed.memory;
         let runs = |key: &str| {
             on_node
                 .of_project(deployed.name())
@@ -150,11 +149,11 @@ impl ProjectChange {
         let mut next = Box::new(deployed.clone());
         let work = match wish {
             Wish::Stop => {
-                next.memory_mut().stopped.extend(keys.clone());
+                next.memory.stopped.extend(keys.clone());
                 Work::Stop(next, keys.clone())
             }
             Wish::Start => {
-                next.memory_mut().stopped.retain(|key| !keys.contains(key));
+                next.memory.stopped.retain(|key| !keys.contains(key));
                 Work::Start(next, keys.clone())
             }
         };

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use skep_agent::backup::folders::labelled_volume;
-use skep_docker::{Availability, Member, MemberRole, Spec};
+use skep_docker::{Availability, Member, MemberRole, NODE_LABEL, Spec};
 use skep_inventory::model::{NodeName, Role};
-use skep_plan::cluster::{Host, NODE_LABEL};
+use skep_plan::cluster::Host;
+use skep_plan::cluster::placement::{may_run_on, may_start_on};
 use skep_plan::plan::Step;
 use skep_plan::plan::task_effect::{Absence, TaskEffect};
 use skep_stack::pins::{self, Pin};
-use skep_stack::placement::{may_run_on, may_start_on};
 
 use crate::GateInput;
 use crate::forecast::{Cause, Disruption, Forecast, Nodes, Stop, names, places};

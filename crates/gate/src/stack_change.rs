@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use skep_docker::{Service, Spec, SwarmSnapshot};
+use skep_docker::{Service, Spec, SwarmSnapshot, of_stack};
+use skep_plan::cluster::local_files::data_of;
+use skep_plan::cluster::placement::eligible;
 use skep_stack::compare::{Difference, compare_services};
 use skep_stack::health::Assessment;
 use skep_stack::image_needs::{self, Need, Needs};
 use skep_stack::jobs;
-use skep_stack::local_files::data_of;
 use skep_stack::pins::{self, NewLabel, Pin};
-use skep_stack::placement::eligible;
 use skep_stack::plan::{
-    Images, Planned, ServiceAction, ServiceChange, ServicePlan, StackPlan, advice, network_names, of_stack,
+    Images, Planned, ServiceAction, ServiceChange, ServicePlan, StackPlan, advice, network_names,
 };
 use skep_stack::removals::{self, Removal};
 use skep_stack::replaces;

@@ -3,14 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_docker::{Container, Network, Service, Spec, StoredImage, SwarmSnapshot};
+use skep_docker::{Container, Network, Service, Spec, StoredImage, SwarmSnapshot, of_stack};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 use skep_stack::compare::Change;
 use skep_stack::convert::Stack;
 use skep_stack::image::Image;
-use skep_stack::placement::eligible;
-use skep_stack::plan::{Planned, ServiceChange, StackPlan, advice, of_stack};
+use skep_stack::plan::{Planned, ServiceChange, StackPlan, advice};
 use skep_stack::{pins, replaces};
 
 use crate::forecast::{Nodes, names, places};

@@ -112,7 +112,7 @@ fn set(availability: &str) -> SwarmAction {
     SwarmAction::SetAvailability {
         node_id: "n2".into(),
         name: "n2".into(),
-        availability: availability.into(),
+        availability: skep_docker::Availability::read(availability),
     }
 }
 

@@ -26,13 +26,13 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use skep_base::words::list;
-use skep_docker::SwarmSnapshot;
 use skep_docker::compare::without_defaults;
+use skep_docker::{SwarmSnapshot, of_stack};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_stack::compare::{COMMIT, RESUMED};
 use skep_stack::pins;
-use skep_stack::plan::{advice, network_names, of_stack};
+use skep_stack::plan::{advice, network_names};
 
 use crate::document::Part;
 use keys::Section;

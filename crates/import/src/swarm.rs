@@ -9,10 +9,11 @@ use std::path::Path;
 
 use skep_agent::facts::engine::{Cluster, SwarmNode};
 use skep_base::words::{even_managers, list};
+use skep_docker::{MemberRole, MemberState, NODE_LABEL};
 use skep_inventory::model::NodeName;
 use skep_inventory::{HostArg, Surroundings, read, scaffold};
 use skep_plan::checks::member_settings::MemberSettings;
-use skep_plan::cluster::{Finding, Host, NODE_LABEL, REVISIONS_LABEL, SWARM_LABEL};
+use skep_plan::cluster::{Finding, Host, REVISIONS_LABEL, SWARM_LABEL};
 use skep_stack::plan::advice;
 
 use crate::document::Part;
@@ -48,10 +49,11 @@ pub fn cluster(host: &Host) -> Option<&Cluster> {
 pub fn members(records: &[SwarmNode], typed: &HostArg, own_id: &str) -> Vec<Member> {
     let mut records = Vec::from_iter(records);
     // A host that has joined again leaves its old record behind.
-    records.sort_by_key(|it| (it.addr.clone(), it.state != "ready"));
-    records.dedup_by(|later, first| later.addr == first.addr && later.state != "ready");
-    records
-        .sort_by_key(|it| (it.role != "manager", it.labels.get(NODE_LABEL).unwrap_or(&it.hostname).clone()));
+    records.sort_by_key(|it| (it.addr.clone(), it.state != MemberState::Ready));
+    records.dedup_by(|later, first| later.addr == first.addr && later.state != MemberState::Ready);
+    records.sort_by_key(|it| {
+        (it.role != MemberRole::Manager, it.labels.get(NODE_LABEL).unwrap_or(&it.hostname).clone())
+    });
     let mut members: Vec<Member> = Vec::new();
     for record in records {
         let first = node_name(record.labels.get(NODE_LABEL).unwrap_or(&record.hostname));
@@ -185,10 +187,11 @@ impl Draft {
 
     fn add_nodes(&mut self, members: &[Member], hosts: &BTreeMap<NodeName, Host>) {
         let managers = Vec::from_iter(
-            members.iter().filter(|it| it.record.as_ref().is_none_or(|it| it.role == "manager")),
+            members.iter().filter(|it| it.record.as_ref().is_none_or(|it| it.role == MemberRole::Manager)),
         );
-        let spare =
-            managers.iter().max_by_key(|it| it.record.as_ref().map(|it| (it.state != "ready", !it.leader)));
+        let spare = managers
+            .iter()
+            .max_by_key(|it| it.record.as_ref().map(|it| (it.state != MemberState::Ready, !it.leader)));
         let demoted = spare.filter(|_| managers.len() % 2 == 0).map(|it| &it.name);
         if let Some(name) = demoted {
             let what = format!(

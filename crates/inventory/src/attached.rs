@@ -76,7 +76,7 @@ pub(super) fn attach(inventory: &mut Inventory) -> Result<(), Diagnostic> {
             hook.text = text(script, "script")?;
         }
     }
-    inventory.swarm.authorities.read()?;
+    inventory.authorities.read()?;
     for placed in &mut inventory.files {
         placed.read()?;
     }
@@ -107,7 +107,7 @@ fn text(path: &Path, what: &str) -> Result<String, Diagnostic> {
         return Err(refuse(format!("it is not a regular file of at most {MAX_BYTES} bytes")));
     }
     let bytes = fs::read(path).map_err(|cause| refuse(cause.to_string()))?;
-    encoding::decode(bytes).map_err(|byte| refuse(format!("it is not UTF-8 text, from byte {byte} on")))
+    encoding::decode(bytes).map_err(|error| refuse(format!("it {error}")))
 }
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ use super::diagnostic::{Diagnostic, Located};
 use super::file::{self, File};
 use super::load::Surroundings;
 use super::located_value::{Spot, value};
-use super::model::{Boot, Inventory, Templates};
+use super::model::{Authorities, Boot, Inventory, Templates};
 
 /// The name of a swarm whose inventory names none. It does not depend on the file's name, so the file can be renamed.
 const DEFAULT_NAME: &str = "swarm";
@@ -120,6 +120,15 @@ pub(super) fn check(file: &File, path: &Path, surroundings: &Surroundings) -> (I
         stacks: checker.stacks(),
         plugins: checker.plugins(),
         swarm: checker.swarm(),
+        projects: checker.projects(),
+        accepted: file.accept.iter().map(|id| id.trim().to_lowercase()).collect(),
+        floating: checker.floating(),
+        firewall: checker.firewall(),
+        hardware: checker.hardware(),
+        authorities: Authorities {
+            file: file.ca.as_ref().map(|ca| checker.local_path(ca)),
+            pem: String::new(),
+        },
         boot: Boot::from(&file.boot),
         templates: checker.templates(),
         hooks: checker.hooks(),

@@ -57,16 +57,12 @@ pub struct Imported {
 /// # Errors
 /// Fails if the file cannot be read, or if none of its hosts can become a node.
 pub fn import(path: &Path, format: Option<Format>, name: &str) -> Result<Imported, Diagnostics> {
-    let mut imported = import_text(path, &text_of(path)?, format, name)?;
+    let mut imported = import_text(path, &read_text(path, "file")?, format, name)?;
     if imported.format.is_ansible() {
         let unread = unread_folders(path).into_iter().chain(unread_settings(path));
         imported.findings = imported.findings.and(unread.collect());
     }
     Ok(imported)
-}
-
-fn text_of(path: &Path) -> Result<String, Diagnostic> {
-    Ok(read_text(path, "file")?.trim_start_matches('\u{feff}').to_owned())
 }
 
 fn warning(path: &Path, message: String, help: impl Into<String>) -> Diagnostic {
@@ -140,7 +136,7 @@ fn taken_for(path: &Path, named: Option<Format>, guess: Guess) -> Diagnostic {
 /// An error that leads to the import, if the file certainly belongs to another tool. For files that skep cannot load.
 pub fn refuse_other_tools(path: &Path) -> Option<Diagnostics> {
     // A pipe can only be read once.
-    let text = path.is_file().then(|| text_of(path).ok())??;
+    let text = path.is_file().then(|| read_text(path, "file").ok())??;
     let format = guess::certain(&text)?;
     let message = format!("this is {format}, and not an inventory for skep");
     let output = if path == Path::new(DEFAULT_PATH) { " -o FILE" } else { "" };

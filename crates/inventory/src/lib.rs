@@ -57,4 +57,3 @@ pub use model::Inventory;
 pub use nearest::nearest;
 pub use parse::{did_you_mean, suggestion};
 pub use secret::{SecretError, SecretSource};
-pub use skep_base::atomic::replace as write_atomically;

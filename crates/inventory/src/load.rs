@@ -104,8 +104,7 @@ fn text_of(path: &Path) -> Result<String, Diagnostic> {
     read_text(path, "inventory")
 }
 
-/// Reads a file of at most [`MAX_BYTES`]. A byte-order mark in UTF-8 stays, so that the places of diagnostics count the
-/// bytes of the file.
+/// Reads a file of at most [`MAX_BYTES`].
 pub(super) fn read_text(path: &Path, what: &str) -> Result<String, Diagnostic> {
     let about = |message: String, help: &str| Diagnostic::about_file(path, message, help);
     let check = format!("check it with `ls -l {}`", path.display());
@@ -115,10 +114,9 @@ pub(super) fn read_text(path: &Path, what: &str) -> Result<String, Diagnostic> {
         let help = format!("an inventory has at most {MAX_BYTES} bytes; is this the right file?");
         return Err(about(format!("the file has {length} bytes"), &help));
     }
-    let text = String::from_utf8(skep_base::user_file::read(path).map_err(cannot)?);
-    text.or_else(|other| encoding::decode(other.into_bytes())).map_err(|at| {
-        about(format!("the file is not UTF-8 text (from byte {at} on)"), "save it as UTF-8 in your editor")
-    })
+    let bytes = skep_base::user_file::read(path).map_err(cannot)?;
+    encoding::decode(bytes)
+        .map_err(|error| about(format!("the file {error}"), "save it as UTF-8 in your editor"))
 }
 
 /// Checks `text` as if it were read from `path`. Reads no files, so templates, scripts of hooks and keys are missing.

@@ -49,6 +49,18 @@ pub struct Inventory {
     pub plugins: Vec<Plugin>,
     /// Options of the swarm.
     pub swarm: Swarm,
+    /// `compose_on` of the stacks. Hosts depend on it, also in a run that leaves the stacks out.
+    pub projects: BTreeMap<String, NodeName>,
+    /// The IDs of the findings that the user accepts.
+    pub accepted: Vec<String>,
+    /// The certificate authorities that nodes and skep trust.
+    pub authorities: Authorities,
+    /// The floating addresses.
+    pub floating: Vec<Floating>,
+    /// None if the firewall is off.
+    pub firewall: Option<Firewall>,
+    /// The disks and devices of the nodes that have some.
+    pub hardware: BTreeMap<NodeName, Hardware>,
     /// What skep does about the boot settings of boards.
     pub boot: Boot,
     /// The user's own templates.
@@ -94,12 +106,12 @@ impl Inventory {
 
     /// The node on which Docker Compose runs a stack. None for any other name.
     pub fn compose_on(&self, stack: &str) -> Option<&NodeName> {
-        self.swarm.projects.get(stack)
+        self.projects.get(stack)
     }
 
     /// The stacks that Docker Compose runs on a node.
     pub fn projects_on(&self, node: &NodeName) -> Vec<&str> {
-        self.swarm.projects.iter().filter(|(_, own)| *own == node).map(|(name, _)| name.as_str()).collect()
+        self.projects.iter().filter(|(_, own)| *own == node).map(|(name, _)| name.as_str()).collect()
     }
 
     /// The node with this name.
@@ -112,25 +124,10 @@ impl Inventory {
         self.nodes.iter().filter(|node| node.role == Role::Manager)
     }
 
-    /// The key `ca`: certificate authorities that nodes and skep trust.
-    pub fn authorities(&self) -> &Authorities {
-        &self.swarm.authorities
-    }
-
-    /// The key `floating`.
-    pub fn floating(&self) -> &[Floating] {
-        &self.swarm.floating
-    }
-
-    /// The key `firewall`. None if it is off.
-    pub fn firewall(&self) -> Option<&Firewall> {
-        self.swarm.firewall.as_ref()
-    }
-
     /// The keys `disks` and `devices` of a node.
     pub fn hardware(&self, node: &NodeName) -> &Hardware {
         static NONE: Hardware = Hardware { disks: BTreeMap::new(), devices: BTreeMap::new() };
-        self.swarm.hardware.get(node).unwrap_or(&NONE)
+        self.hardware.get(node).unwrap_or(&NONE)
     }
 }
 
@@ -346,14 +343,8 @@ impl From<Owner> for String {
 }
 
 /// Options of the swarm itself.
-///
-/// Programs build an [`Inventory`] and a [`Node`] field by field, so these cannot get new fields. That is why the last
-/// four are stored here. Read them with the methods of [`Inventory`].
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Swarm {
-    /// `compose_on` of the stacks. Hosts depend on it, also in a run that leaves the stacks out.
-    #[serde(skip)]
-    pub projects: BTreeMap<String, NodeName>,
     /// Networks from which Docker takes overlay networks. If empty: Docker's default, 10.0.0.0/8. Fixed when the swarm
     /// is created.
     pub address_pool: Vec<IpNet>,
@@ -367,21 +358,6 @@ pub struct Swarm {
     /// Whether a task with files waits for its predecessor. None if the inventory does not say.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub one_writer: Option<bool>,
-    /// The key `accept`.
-    #[serde(skip)]
-    pub accepted: Vec<String>,
-    /// The key `ca`.
-    #[serde(skip)]
-    pub authorities: Authorities,
-    /// The key `floating`.
-    #[serde(skip)]
-    pub floating: Vec<Floating>,
-    /// The key `firewall`.
-    #[serde(skip)]
-    pub firewall: Option<Firewall>,
-    /// The keys `disks` and `devices` of the nodes that have them.
-    #[serde(skip)]
-    pub hardware: BTreeMap<NodeName, Hardware>,
 }
 
 impl Swarm {

@@ -146,8 +146,7 @@ impl Placed {
         if !self.credentials {
             return Ok(bytes);
         }
-        let text =
-            encoding::decode(bytes).map_err(|place| format!("is not UTF-8 text (from byte {place} on)"))?;
+        let text = encoding::decode(bytes).map_err(|error| error.to_string())?;
         external_shares::credentials(&text).map(String::into_bytes)
     }
 

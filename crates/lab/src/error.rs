@@ -33,11 +33,6 @@ pub enum LabError {
          set SKEP_LAB_DIR to a plain path", .0.display()
     )]
     Folder(PathBuf),
-    /// No lab of that name.
-    #[error(
-        "the lab `{0}` does not exist: `skep lab ls` lists all labs, `skep lab up --name {0}` creates it"
-    )]
-    NoLab(String),
     /// No node of that name in the lab.
     #[error("lab `{lab}` has no node `{node}`, only {}", known.join(", "))]
     NoNode {

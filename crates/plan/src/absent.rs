@@ -9,7 +9,7 @@ use skep_agent::marks::ABSENT;
 use skep_agent::resource::{Key, Observed, file};
 use skep_inventory::model::NodeName;
 
-pub use self::loss::{COMMAND, Comeback, Loss, Replacement};
+pub use self::loss::{Comeback, Loss, Replacement};
 use crate::cluster::{ClusterView, Host};
 
 const VERSION: u32 = 1;

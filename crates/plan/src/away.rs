@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::peers::Peer;
-use skep_docker::AWAY;
+use skep_docker::{AWAY, Availability};
 use skep_inventory::model::NodeName;
 use skep_inventory::sharing;
 
@@ -17,8 +17,8 @@ use crate::plan::swarm::removal::availability;
 use crate::plan::{PhaseName, Plan, Step};
 
 /// Whether a member with this availability and these labels is away.
-pub fn is_away(availability: &str, labels: &BTreeMap<String, String>) -> bool {
-    availability == "drain" && labels.contains_key(AWAY)
+pub fn is_away(availability: Availability, labels: &BTreeMap<String, String>) -> bool {
+    availability == Availability::Drain && labels.contains_key(AWAY)
 }
 
 /// The nodes that are away, if this host is a manager.
@@ -26,7 +26,7 @@ pub fn known_to(host: &Host) -> impl Iterator<Item = NodeName> {
     let cluster = host.engine().and_then(|engine| engine.swarm.cluster.as_ref());
     let records = cluster.into_iter().flat_map(|cluster| cluster.nodes.iter().flatten());
     records
-        .filter(|record| is_away(&record.availability, &record.labels))
+        .filter(|record| is_away(record.availability, &record.labels))
         .filter_map(labelled_name)
         .cloned()
         .map(NodeName)
@@ -60,7 +60,7 @@ pub fn leave(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
     if let Some(refusal) = costs_quorum(view, nodes) {
         return Plan::refused(vec![refusal]);
     }
-    let mut plan = with_label(view, nodes, "drain", Some("true"));
+    let mut plan = with_label(view, nodes, Availability::Drain, Some("true"));
     for share in nodes.iter().flat_map(|node| sharing::served(view.inventory, node)) {
         let message = format!("what uses the share {} hangs while {} is off", share.name, share.server);
         plan.warn([Finding::warning(message)
@@ -103,7 +103,7 @@ fn has_stand_in(view: &ClusterView<'_>, node: &NodeName, leaving: &[NodeName]) -
 
 /// The plan of `skep node activate`.
 pub fn activate(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
-    with_label(view, nodes, "active", None)
+    with_label(view, nodes, Availability::Active, None)
 }
 
 /// The findings about floating addresses, without those that no node holds because their service `rests`.
@@ -118,7 +118,7 @@ pub fn floating_findings(
     floating::findings_of(view, needed, awaits_deployment)
 }
 
-fn with_label(view: &ClusterView<'_>, nodes: &[NodeName], wanted: &str, value: Option<&str>) -> Plan {
+fn with_label(view: &ClusterView<'_>, nodes: &[NodeName], wanted: Availability, value: Option<&str>) -> Plan {
     let mut plan = availability(view, nodes, wanted);
     let (Some(via), []) = (view.manager(), &plan.refusals[..]) else { return plan };
     let records = nodes.iter().filter_map(|node| view.membership().named(node));
@@ -138,7 +138,7 @@ fn costs_quorum(view: &ClusterView<'_>, nodes: &[NodeName]) -> Option<Finding> {
     );
     let others = membership
         .records()
-        .filter(|record| !leaving.contains(record) && !is_away(&record.availability, &record.labels));
+        .filter(|record| !leaving.contains(record) && !is_away(record.availability, &record.labels));
     let staying = others.filter(|record| membership.answers(record)).count();
     if leaving.is_empty() || staying >= quorum(membership.managers().total) {
         return None;

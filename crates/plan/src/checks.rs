@@ -1,4 +1,4 @@
-//! Judgements that plans, the status and audits share. Unlike `rules`, the library does not export them.
+//! Judgements that plans, the status and audits share.
 
 pub mod due;
 pub mod engines;

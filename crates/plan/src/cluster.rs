@@ -43,6 +43,7 @@ pub mod volume_backups;
 pub mod volume_labels;
 pub mod waits;
 
+use skep_docker::NODE_LABEL;
 use skep_inventory::model::NodeName;
 
 pub use finding::{AboutService, Evidence, Finding, NextCommand, Severity};
@@ -52,8 +53,6 @@ pub use host::Host;
 pub use obstacle::Obstacle;
 pub use obstacle::Obstacles;
 pub use view::{Choices, ClusterView, LocalHistory};
-
-pub use skep_docker::NODE_LABEL;
 
 /// Label of the swarm itself. It names the inventory that the swarm belongs to, and is set in the request that makes
 /// the swarm.

@@ -24,8 +24,3 @@ pub mod plan;
 pub mod project_rules;
 pub mod rules;
 pub mod script;
-
-/// What a node gets of an entry of `files`. The library exports `plan`, but not this part of it.
-pub mod placed_contents {
-    pub use crate::plan::placed_contents::{desired, item, rendered};
-}

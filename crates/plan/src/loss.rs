@@ -105,7 +105,9 @@ impl Drawbacks {
                 .keys()
                 .filter(|at| !inventory.hardware(successor).disks.contains_key(*at))
                 .count(),
-            is_drained: membership.named(successor).is_some_and(|record| record.availability == "drain")
+            is_drained: membership
+                .named(successor)
+                .is_some_and(|record| record.availability == Availability::Drain)
                 || away::all(view).contains(successor),
             has_other_architecture: membership
                 .named(lost)

@@ -29,7 +29,7 @@ pub mod next_engine;
 pub mod node_reboot;
 mod own_units;
 pub mod placed;
-pub(crate) mod placed_contents;
+pub mod placed_contents;
 pub mod projects;
 pub mod purge;
 mod reboot;

@@ -2,7 +2,7 @@
 //! ssh_config(5).
 //!
 //! skep asks `ssh -G`, since only `ssh` itself understands `Match`, canonical names and future options. If the
-//! configuration files contain only simple options, or if `ssh` is missing, skep reads the files itself.
+//! configuration files contain only simple options, skep reads them itself, and needs no `ssh`.
 
 mod error;
 mod files;

@@ -5,12 +5,7 @@ use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 
 use skep_docker::{Labels, Member, Port, Service, SwarmSnapshot};
 
-/// The addresses of a service, with one node for each port.
-pub fn of(service: &Service, swarm: &SwarmSnapshot) -> Vec<String> {
-    with_floating(service, swarm, &BTreeSet::new())
-}
-
-/// The same. A service that a floating address follows is reached at that one.
+/// The addresses of a service, with one node for each port. A service that a floating address follows is reached at that one.
 pub fn with_floating(
     service: &Service,
     swarm: &SwarmSnapshot,

@@ -3,6 +3,7 @@
 use skep_base::words::list;
 use skep_docker::{Member, Port, Service, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::may_start_on;
 
 use super::convert::{Network, Stack};
 use super::plan::{Planned, ServiceChange, StackPlan, advice};
@@ -154,7 +155,7 @@ pub(super) fn scheduling(work: &ServiceChange, observed: &SwarmSnapshot, plan: &
             why,
         );
     }
-    let mut nodes = placement::may_start_on(spec, &observed.members);
+    let mut nodes = may_start_on(spec, &observed.members);
     nodes.sort_by_key(|node| node.name());
     let driver = spec.template().log_driver();
     let without: Vec<_> = nodes

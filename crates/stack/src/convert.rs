@@ -23,7 +23,7 @@ mod unsupported;
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use skep_docker::ConfigKind;
+use skep_docker::{ConfigKind, NAMESPACE};
 use skep_inventory::yaml::Yaml;
 use skep_inventory::{Diagnostic, Location};
 
@@ -34,7 +34,6 @@ pub use templates::literal;
 
 use super::load::Project;
 use read::{Problems, Section};
-pub use skep_docker::{IMAGE, NAMESPACE};
 
 /// A stack as its files describe it.
 #[derive(Debug, Clone, Default)]

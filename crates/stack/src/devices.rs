@@ -138,12 +138,7 @@ fn conflict(service: &Service, device: &Wanted, other: Option<&String>) -> Optio
 /// The services of other stacks that have a serial device of this stack already.
 pub fn taken(stack: &Stack, swarm: &SwarmSnapshot, inventory: &Inventory) -> Vec<Finding> {
     let is_single = |path: &Path| {
-        inventory
-            .swarm
-            .hardware
-            .values()
-            .filter(|it| it.devices.values().any(|own| path.starts_with(own)))
-            .count()
+        inventory.hardware.values().filter(|it| it.devices.values().any(|own| path.starts_with(own))).count()
             == 1
     };
     let sticks = |spec: &Spec| -> Vec<PathBuf> {

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use skep_base::words::list;
-use skep_docker::Member;
+use skep_docker::{Member, NODE_LABEL};
 use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::cluster::{Finding, NODE_LABEL};
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 
-use super::placement::eligible;
 use super::plan::{ServiceChange, advice};
 
 /// The warnings about these services. `mounted` has the mount points of data disks that nodes have reported.
@@ -23,7 +23,6 @@ pub fn warnings(
         let spec = &work.spec;
         for path in spec.mounts().filter_map(|mount| mount.bound_path()).map(Path::new) {
             let disks = inventory
-                .swarm
                 .hardware
                 .iter()
                 .flat_map(|(node, has)| has.disks.keys().map(move |at| (&*node.0, at)));
@@ -69,7 +68,7 @@ mod tests {
     fn a_service_is_told_to_stay_with_its_disk() {
         let mut inventory = World::new("home").manager("n1").inventory;
         let disks = [("/srv/data".into(), Disk { id: "usb".to_owned(), format: None })].into();
-        inventory.swarm.hardware.insert("n2".into(), Hardware { disks, ..Hardware::default() });
+        inventory.hardware.insert("n2".into(), Hardware { disks, ..Hardware::default() });
         let members = ["n1", "n2"].map(|name| json!({"ID": name, "Spec": {"Labels": {NODE_LABEL: name}}}));
         let helps = |source: &str, constraints: &[&str]| {
             let spec = json!({"Name": "s_web", "TaskTemplate": {

@@ -3,8 +3,7 @@
 use skep_base::words::list;
 use skep_docker::{Feature, Member, Spec};
 use skep_plan::cluster::Finding;
-
-use super::placement::eligible;
+use skep_plan::cluster::placement::eligible;
 
 /// Removes what a manager would drop, because it would be a difference for ever. Returns the warnings.
 pub(super) fn fit(spec: &mut Spec, running: Option<&Spec>, nodes: &[Member]) -> Vec<Finding> {

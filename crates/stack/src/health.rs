@@ -7,11 +7,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use skep_base::words::count;
 use skep_docker::{Member, Service, SwarmSnapshot, Task, TaskState, UpdateState};
+use skep_plan::cluster::placement::{eligible, may_start_on};
 use skep_plan::cluster::{AVAILABILITY_LABEL, Finding, NextCommand};
 
 use super::jobs::Job;
 use super::pins;
-use super::placement::{Unfit, eligible, may_start_on, unfit};
+use super::placement::{Unfit, unfit};
 use super::replicas::{NEXT_TRY, Replica, Replicas};
 pub(crate) use cause::{Cause, Progress, went_down};
 use cause::{MissingPath, NoPlace, Stop, TaskFailure};

@@ -9,12 +9,12 @@ use skep_docker::Spec;
 use skep_inventory::model::NodeName;
 use skep_inventory::nfs_options::address;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::rules::kernel::NO_IP_VS;
 use skep_plan::rules::kernel::WITHOUT_IP_VS;
 
 use super::listeners::Listener;
 
-use super::placement::eligible;
 use super::plan::{ServiceChange, advice};
 use super::plugins::{Plugin, missing};
 
@@ -286,7 +286,7 @@ fn publishes_on_all_nodes(spec: &Spec) -> bool {
 mod tests {
     use serde_json::Value;
     use serde_json::json;
-    use skep_plan::cluster::NODE_LABEL;
+    use skep_docker::NODE_LABEL;
 
     use super::*;
 

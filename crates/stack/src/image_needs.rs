@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::placement::eligible;
 
 use super::image::Image;
-use super::placement::eligible;
 use super::plan::{ImageSource, Images, Planned, ServiceAction};
 use super::pushed;
 

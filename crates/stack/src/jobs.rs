@@ -11,14 +11,13 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use skep_docker::{SCHEDULE, Service, Spec, SwarmSnapshot, Task, TaskState};
+use skep_plan::cluster::placement::may_start_on;
 
 pub(crate) use deployment::unscheduled;
 pub use deployment::{NEXT_RUN, add_next_runs, complete, runs_now, unserved};
 pub use record::{Claim, Ending, LOG_LABEL, RECORD_LABEL, Record, RunResult};
 use schedule::Schedule;
 pub use step::JobStep;
-
-use crate::placement::may_start_on;
 
 /// The label with the time zone of the schedule.
 pub(crate) const TIME_ZONE: &str = "skep.time-zone";

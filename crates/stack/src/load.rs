@@ -229,10 +229,7 @@ impl Loader {
                 format!("cannot decrypt {shown}: {} {}", fault.what, fault.cause),
                 fault.help.unwrap_or_default(),
             ),
-            (_, Ok(Err(byte))) => (
-                format!("{shown} is not UTF-8 text (from byte {byte} on)"),
-                "save it as UTF-8 in your editor".to_owned(),
-            ),
+            (_, Ok(Err(error))) => (format!("{shown} {error}"), "save it as UTF-8 in your editor".to_owned()),
             (_, Ok(Ok(text))) => return Some(text),
         };
         let place = named.cloned().unwrap_or_else(|| {

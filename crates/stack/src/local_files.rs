@@ -1,9 +1,7 @@
 //! Finds services whose files stay behind when a task moves to another node.
 
 use skep_docker::{Member, Spec, SwarmSnapshot};
-pub use skep_plan::cluster::local_files::{
-    data_of, local_volumes, moves_between, own_data, uses, written_data, written_folders, written_paths,
-};
+use skep_plan::cluster::local_files::uses;
 
 /// The members that run a service with this volume or folder. `counts` chooses the services.
 pub fn used_on<'s>(volume: &str, swarm: &'s SwarmSnapshot, counts: fn(&Spec) -> bool) -> Vec<&'s Member> {

@@ -6,8 +6,7 @@ use std::net::SocketAddrV4;
 use skep_base::words::list;
 use skep_docker::{Member, SwarmSnapshot};
 use skep_plan::cluster::Finding;
-
-use crate::placement::eligible;
+use skep_plan::cluster::placement::eligible;
 
 /// None unless the service has left a node that it may still run on, and whose port no floating address hides.
 pub fn warning(

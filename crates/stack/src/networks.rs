@@ -3,9 +3,9 @@
 use ipnet::IpNet;
 use skep_docker::{Member, Network, Spec, SwarmSnapshot};
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::may_start_on;
 use skep_plan::plan::upgrade::known::{self, release};
 
-use super::placement::may_start_on;
 use super::plan::advice;
 
 const NO_IPV6: &str = "Docker 29 allocates no overlay network with an IPv6 subnet (moby issue 52469)";

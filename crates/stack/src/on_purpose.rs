@@ -2,10 +2,10 @@
 
 use skep_docker::{Member, Service, SwarmSnapshot};
 use skep_plan::cluster::ClusterView;
+use skep_plan::cluster::placement::eligible;
 
 use crate::compose::Note;
 use crate::health::{Condition, ServiceHealth};
-use crate::placement::eligible;
 use crate::project::health::has_stopped_port;
 
 /// The words for a service after `skep stack stop`.

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use skep_docker::{Member, Mount, MountKind, Spec, SwarmSnapshot, Task, TaskState};
+use skep_docker::{Member, Mount, MountKind, Spec, SwarmSnapshot, Task, TaskState, of_stack};
 use skep_plan::cluster::Cause;
+use skep_plan::cluster::local_files::data_of;
 
 use crate::convert::Stack;
 use crate::image::Image;
-use crate::local_files::data_of;
-use crate::plan::{StackPlan, of_stack};
+use crate::plan::StackPlan;
 
 /// A task that has not started after this time no longer holds other stacks up.
 pub const STARTING: Duration = Duration::from_secs(30);

@@ -7,10 +7,11 @@ use skep_agent::backup::folders::{label_key, labelled_volume};
 use skep_base::words::typed_word;
 use skep_docker::{Member, Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::local_files::data_of;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::volume_labels::Place;
 
-use super::local_files::data_of;
-use super::placement::{constraints, eligible, required_label};
+use super::placement::{constraints, required_label};
 
 /// The label of a service that may start on any node, without the files that it had on another one.
 const ANYWHERE: &str = "skep.anywhere";

@@ -6,10 +6,10 @@ use std::path::Path;
 use skep_agent::resource::tree;
 use skep_docker::{Spec, SwarmSnapshot, Task};
 use skep_inventory::model::{NodeName, Placed};
+use skep_plan::cluster::local_files::uses;
 use skep_plan::plan::placed::on_nodes;
 
 use super::convert::Stack;
-use super::local_files::uses;
 use super::sync::{Bind, is_below};
 
 /// The label of a container whose value changes with the files that it binds.

@@ -3,10 +3,9 @@
 use skep_base::words::list;
 use skep_docker::{Member, Spec};
 use skep_inventory::suggestion;
-use skep_plan::cluster::placement::{ATTRIBUTES, Constraint, value_of};
+use skep_plan::cluster::placement::{ATTRIBUTES, Constraint, eligible, value_of};
 
 pub(super) use skep_plan::cluster::placement::constraints;
-pub use skep_plan::cluster::placement::{eligible, may_run_on, may_start_on};
 
 /// The node label and the value that a constraint asks for. None for other constraints.
 pub fn required_label(constraint: &str) -> Option<(String, String)> {

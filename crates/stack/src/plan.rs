@@ -6,19 +6,19 @@ mod specification;
 use std::collections::BTreeMap;
 
 use skep_agent::resource::TextChange;
-use skep_docker::{Port, Spec, SwarmSnapshot};
+use skep_docker::{Port, Spec, SwarmSnapshot, of_stack};
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 
 use serde_json::Value;
 pub use shown::{Folder, NewFile, NewImage, ProjectPlan, ServiceAction, ServicePlan, StackPlan};
-pub use skep_docker::of_stack;
 use specification::specification;
 
 use super::compare::{Change, Difference, compare_services};
 use super::convert::{Service, Stack};
 use super::health::{Assessment, Condition};
 
-use super::{check, features, jobs, pins, placement, slow_stop, style};
+use super::{check, features, jobs, pins, slow_stop, style};
 
 /// What a registry reports about an image.
 #[derive(Debug, Clone, PartialEq)]
@@ -208,7 +208,7 @@ impl Planned {
             if !restarts && !replaces {
                 work.spec.keep_tasks(running.spec());
             }
-            let allowed = placement::eligible(&work.spec, &observed.members);
+            let allowed = eligible(&work.spec, &observed.members);
             let mut used = observed.runs_on(running).into_iter();
             // Each update runs a job again, and resumes an update that was stopped.
             work.restarts = restarts

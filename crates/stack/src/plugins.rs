@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_docker::{Member, Spec};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::placement::eligible;
 
 use super::image::Image;
 
-use super::placement::eligible;
 use super::plan::ServiceChange;
 
 /// A plugin to install before a deploy.
@@ -77,7 +77,7 @@ pub fn programs(printed: &str) -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use skep_plan::cluster::NODE_LABEL;
+    use skep_docker::NODE_LABEL;
 
     use super::*;
 

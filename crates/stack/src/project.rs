@@ -15,7 +15,7 @@ pub mod share_volumes;
 #[cfg(test)]
 mod tests;
 
-pub use self::memory::{Memory, Remembers};
+pub use self::memory::Memory;
 
 /// The key of the change that stands for all files of a service.
 pub const REVISION: &str = "files";

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use skep_agent::server::old_images::OldImages;
-use skep_docker::{Config, ConfigKind, Network, Service, Spec, SwarmSnapshot, Task, VERSION_OF};
+use skep_docker::{Config, ConfigKind, Network, Service, Spec, SwarmSnapshot, Task, VERSION_OF, of_stack};
 
 use super::convert::Stack;
 use super::image::without_digest;
-use super::plan::{Planned, Versions, of_stack};
+use super::plan::{Planned, Versions};
 use super::replaced_images;
 
 /// Something that a plan removes, and that is not a service.

@@ -7,8 +7,8 @@ use skep_base::words::typed_word;
 use skep_docker::{Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 
-use crate::placement::eligible;
 use crate::plan::advice;
 
 /// Its value is such as `blog-db-1=unless-stopped,blog-db-2=on-failure:3`.

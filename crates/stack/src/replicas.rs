@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use skep_docker::{Member, Service, SwarmSnapshot, Task, TaskState, UpdateState};
+use skep_plan::cluster::placement::may_start_on;
 
-use super::placement::may_start_on;
 use super::servers::was_cut_short;
 
 /// Tasks that fail sooner than this after their start count as one series.
@@ -111,11 +111,6 @@ impl<'a> Replicas<'a> {
     /// How many replicas run or have finished, with any specification.
     pub(super) fn running(&self) -> usize {
         self.count(|tasks| self.is_up_to_date(tasks) || tasks.iter().any(|task| self.is_old(task)))
-    }
-
-    /// How many replicas have a task that the swarm is going to run. With `placed`, it must have found a node.
-    pub(super) fn coming(&self, placed: bool) -> usize {
-        self.count(|tasks| tasks.iter().any(|task| task.should_run() && !(placed && task.is_unplaced())))
     }
 
     fn count(&self, counts: impl Fn(&[&'a Task]) -> bool) -> usize {

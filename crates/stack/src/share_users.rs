@@ -9,10 +9,10 @@ use skep_agent::resource::exports::options::{Effective, effective, is_on};
 use skep_docker::{Member, Spec};
 use skep_inventory::model::Share;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::local_files::written_paths;
+use skep_plan::cluster::placement::may_run_on;
 use skep_plan::rules::nfs::export::anonymous;
 
-use super::local_files::written_paths;
-use super::placement::may_run_on;
 use super::plan::ServiceChange;
 
 /// A share to which a service writes as two users.
@@ -84,8 +84,8 @@ fn may_be_squashed(spec: &Spec, options: &Effective) -> bool {
 mod tests {
     use serde_json::Value;
     use serde_json::json;
+    use skep_docker::NODE_LABEL;
     use skep_inventory::{Surroundings, read};
-    use skep_plan::cluster::NODE_LABEL;
 
     use super::*;
 

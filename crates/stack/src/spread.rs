@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use skep_docker::{Member, Service, Spec, Task};
 use skep_plan::cluster::local_files::may_have_local_data;
-
-use super::placement::may_start_on;
+use skep_plan::cluster::placement::may_start_on;
 
 /// Numbers of tasks by node ID.
 pub type Counts<'a> = BTreeMap<&'a str, usize>;

@@ -6,9 +6,9 @@ use skep_agent::backup::volume::SHARE;
 use skep_inventory::file::File;
 use skep_inventory::serve::names_service;
 use skep_inventory::{Diagnostic, Spot, suggestion};
+use skep_plan::cluster::local_files::{local_volumes, written_folders};
 
 use super::convert::Stack;
-use super::local_files::{local_volumes, written_folders};
 
 /// The warnings. Without stacks in the inventory, nothing is known about the names.
 pub fn rules(file: &File, stacks: &[Stack]) -> Vec<Diagnostic> {

@@ -17,11 +17,11 @@ use skep_docker::{Activity, Container, Member, Service, SwarmSnapshot};
 use skep_inventory::model::{Inventory, NodeName, Share};
 use skep_inventory::sharing;
 use skep_plan::cluster::Host;
+use skep_plan::cluster::local_files::data_of;
+use skep_plan::cluster::placement::may_run_on;
 
 pub use self::stranded::stranded;
 use crate::compose::{Note, ProjectHealth};
-use crate::local_files::data_of;
-use crate::placement::may_run_on;
 use crate::{pins, trial};
 
 /// Something that runs on nodes.
@@ -103,7 +103,7 @@ fn projects<'a>(
     for member in &swarm.members {
         Note::on_member(member).into_iter().for_each(|note| add_unread(member.name().into(), note));
     }
-    for (name, node) in inventory.into_iter().flat_map(|inventory| &inventory.swarm.projects) {
+    for (name, node) in inventory.into_iter().flat_map(|inventory| &inventory.projects) {
         add_unread(node.clone(), Note::named(name));
     }
     all

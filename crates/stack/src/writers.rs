@@ -3,11 +3,12 @@
 
 use std::path::Path;
 
+use skep_agent::backup::folders::is_of_the_host;
 use skep_base::words::list;
 use skep_docker::Spec;
 use skep_inventory::Diagnostic;
 use skep_inventory::model::Share;
-use skep_plan::cluster::local_files::{is_of_the_host, written_paths, written_volumes};
+use skep_plan::cluster::local_files::{written_paths, written_volumes};
 use skep_plan::cluster::{Finding, Severity};
 
 use super::convert::Stack;

@@ -143,8 +143,8 @@ impl Gauges {
                 &[
                     ("node", name),
                     ("role", role),
-                    ("availability", &node.availability),
-                    ("state", &node.state),
+                    ("availability", node.availability.as_str()),
+                    ("state", node.state.as_str()),
                 ],
                 1,
             );

@@ -16,9 +16,9 @@ use skep_inventory::backup::VolumeRule;
 use skep_inventory::model::NodeName;
 use skep_inventory::suggestion;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::local_files::uses;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::layout::Layout;
-use skep_stack::local_files::uses;
 use skep_stack::pins;
 use skep_stack::workloads::{self, Workload};
 

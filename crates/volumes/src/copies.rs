@@ -7,8 +7,9 @@ use skep_base::words::{rough_time, typed_word};
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::local_files::uses;
 use skep_plan::cluster::volume_backups::contents;
-use skep_stack::local_files::{self, uses};
+use skep_stack::local_files::{self};
 use skep_stack::pins;
 
 /// What a node has at the path of a volume or folder.

@@ -7,8 +7,8 @@ use skep_agent::backup::folders::rule_for;
 use skep_base::words::list;
 use skep_docker::Spec;
 use skep_inventory::model::Inventory;
+use skep_plan::cluster::local_files::written_folders;
 use skep_plan::cluster::{DataRisk, Finding};
-use skep_stack::local_files::written_folders;
 
 /// Whether a folder has neither a rule nor another source: shares have backups of their own, and skep places `files`.
 pub fn is_unchosen(folder: &str, inventory: &Inventory) -> bool {

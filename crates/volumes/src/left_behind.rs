@@ -6,10 +6,10 @@ use skep_agent::backup::folders::{is_folder, labelled_volume};
 use skep_agent::backup::volume::SHARE;
 use skep_docker::{Member, Service};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::volume_backups::age;
 use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::pins;
-use skep_stack::placement::eligible;
 
 use super::failing::flaw;
 use super::listing::{Row, RowState, row, rows};

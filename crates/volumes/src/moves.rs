@@ -11,10 +11,10 @@ use skep_docker::{Member, Service};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::hardware::of_disk;
+use skep_plan::cluster::local_files::written_folders;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{PhaseName, Plan, Step};
-use skep_stack::local_files::written_folders;
 use skep_stack::pins;
 
 use super::catalog::{ADD_BACKUP, NO_BACKUP, only};

@@ -10,10 +10,10 @@ use skep_inventory::backup::{Backup, VolumeRule};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::hardware::of_disk;
+use skep_plan::cluster::local_files::{data_of, own_data, uses};
 use skep_plan::cluster::volume_backups::contents;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::{PhaseName, Plan};
-use skep_stack::local_files::{data_of, own_data, uses};
 use skep_stack::pins::{self, NewLabel};
 
 use super::copies::{how_to_choose, is_unique, used_on, warning};

@@ -2,9 +2,9 @@
 
 use skep_agent::backup::folders::labelled_volume;
 use skep_docker::{Member, Mount, Service, Spec, Task};
-use skep_stack::local_files::{data_of, uses};
+use skep_plan::cluster::local_files::{data_of, uses};
+use skep_plan::cluster::placement::eligible;
 use skep_stack::pins::{self, NewLabel};
-use skep_stack::placement::eligible;
 use skep_stack::room::lacks_room;
 
 use super::Catalog;

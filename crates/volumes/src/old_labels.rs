@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use skep_agent::backup::folders::labelled_volume;
 use skep_docker::Member;
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::local_files::data_of;
 use skep_plan::cluster::volume_labels::Place;
 use skep_plan::plan::{PhaseName, Plan, Step};
-use skep_stack::local_files::data_of;
 
 use super::Catalog;
 use super::copies::is_unique;

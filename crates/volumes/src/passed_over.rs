@@ -6,8 +6,8 @@ use skep_base::words::{list, typed_word};
 use skep_docker::{Task, TaskState};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::local_files::own_data;
 use skep_plan::cluster::volume_backups::age;
-use skep_stack::local_files::own_data;
 
 use super::Catalog;
 use super::new_place::followers;

@@ -6,9 +6,9 @@ use skep_base::words::list;
 use skep_docker::{Member, Spec, SwarmSnapshot};
 use skep_inventory::model::Inventory;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::local_files::local_volumes;
 use skep_stack::convert::Stack;
 use skep_stack::image::Image;
-use skep_stack::local_files::local_volumes;
 use skep_stack::pins;
 
 /// The stacks that run, although the inventory does not have them.

@@ -5,7 +5,7 @@ use skep_inventory::backup::VolumeRule;
 use skep_inventory::model::Inventory;
 use skep_inventory::suggestion;
 use skep_plan::cluster::Finding;
-use skep_stack::local_files::data_of;
+use skep_plan::cluster::local_files::data_of;
 
 /// The warnings for the services of one stack. A rule that is not like any of its volumes may be for another stack.
 pub fn warnings(specs: &[Spec], swarm: &SwarmSnapshot, inventory: &Inventory) -> Vec<Finding> {

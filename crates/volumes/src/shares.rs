@@ -3,6 +3,7 @@
 use skep_agent::backup::Snapshot;
 use skep_agent::backup::volume::SHARE;
 use skep_agent::server::measure::Contents;
+use skep_docker::MemberState;
 use skep_inventory::model::{NodeName, Share};
 use skep_plan::cluster::health::Health;
 use skep_plan::cluster::{ClusterView, DataRisk, Finding};
@@ -51,7 +52,7 @@ pub fn replaces(Share { name, server, path, .. }: &Share, own: &Contents) -> Opt
 /// Fails if the old server of a share may still take writes.
 pub fn check_is_down(view: &ClusterView<'_>, share: &Share, old: &NodeName) -> Result<(), Finding> {
     let health = Health::of(view);
-    if health.cluster.is_some() && health.member(old).is_none_or(|member| member.state == "down") {
+    if health.cluster.is_some() && health.member(old).is_none_or(|member| member.state == MemberState::Down) {
         return Ok(());
     }
     let message = format!("skep cannot read {old}, which may still serve the share {}", share.name);

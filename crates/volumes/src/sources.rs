@@ -12,10 +12,10 @@ use skep_agent::server::data::{Answer, Depth, Measured, Question};
 use skep_docker::{Mount, Spec, SwarmSnapshot};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_inventory::sharing::served;
+use skep_plan::cluster::local_files::data_of;
 use skep_plan::cluster::{ClusterView, Finding, Host, kept_labels};
 use skep_plan::plan::backup::has_target;
 use skep_plan::plan::layout::Layout;
-use skep_stack::local_files::data_of;
 
 use crate::Catalog;
 use crate::copies::{Measure, is_unique};

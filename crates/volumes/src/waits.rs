@@ -2,9 +2,9 @@
 
 use skep_base::words::typed_word;
 use skep_docker::{Member, Service};
+use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::volume_labels::Place;
 use skep_stack::pins;
-use skep_stack::placement::eligible;
 
 use super::Catalog;
 use super::way_back::Absence;

@@ -63,7 +63,6 @@ pub(super) async fn run(common: &Common) -> Result<u8, Failure> {
             }
         }
     }
-    flow.connections().leave().await;
     Ok(code)
 }
 

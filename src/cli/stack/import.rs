@@ -4,12 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use skep_docker::SwarmSnapshot;
+use skep_docker::{SwarmSnapshot, of_stack};
 use skep_event::Command;
 use skep_import::stack::project::Project;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_stack::plan::of_stack;
 use skep_view::report::{Level, Table, finding};
 use skep_volumes::renames::outside;
 
@@ -86,7 +85,6 @@ async fn show_unknown(common: &Common) -> Result<u8, Failure> {
     let Importer { flow, swarm, .. } = Importer::open(run).await?;
     let (engines, faults) =
         containers::read(flow.connections(), |node| flow.run.choices.includes(node), Changes::OfNone).await;
-    flow.connections().leave().await;
     let mut projects = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(&inventory)));
     let replaced = Replaced::read(&inventory, &swarm);
     projects.retain(|it| replaced.stack_of(it).is_none());

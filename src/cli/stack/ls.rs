@@ -50,7 +50,6 @@ pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> 
         outdated::find_all(flow.connections(), &manager, &observed).await
     };
     let of_projects = commands::services(flow.connections(), &observed).await;
-    flow.connections().leave().await;
     let mut services: Vec<_> = Assessment::of_all(&observed).into_iter().map(|it| it.health).collect();
     services.extend(of_projects.into_iter().map(|one| one.health));
     services.sort_by(|one, other| one.stack.cmp(&other.stack));

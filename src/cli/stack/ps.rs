@@ -24,8 +24,7 @@ pub(super) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Fail
     if let Some(project) = stack.and_then(|stack| Selection::of(&inventory, stack, &[])) {
         return Ok(of_projects(run, &[project]).await);
     }
-    let (session, _, swarm) = manager::connect(&run).await?;
-    session.finish().await;
+    let (_, _, swarm) = manager::connect(&run).await?;
     let Some(stack) = stack else { return Ok(of_all(run, &swarm).await) };
     let services = match select::find(&inventory, &swarm, stack, &[])? {
         Chosen::Services(services) => services,
@@ -67,7 +66,6 @@ async fn of_projects(run: Run<'_>, projects: &[Selection<'_>]) -> u8 {
             }
         }
     }
-    flow.connections().leave().await;
     let containers =
         read.iter().flat_map(|(node, selected)| selected.containers().into_iter().map(|one| (&*node.0, one)));
     print_containers(containers, &printer);

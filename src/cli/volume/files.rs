@@ -91,9 +91,7 @@ pub(super) async fn run(
             }
         }
     };
-    let done = done.await;
-    flow.run.leave(&flow.fleet.sessions).await;
-    done.map(|()| exit::OK)
+    done.await.map(|()| exit::OK)
 }
 
 fn list(files: &[Value], top: &str, printer: &Printer) {

@@ -48,7 +48,6 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
             Ok(())
         }
     };
-    flow.run.leave(&flow.fleet.sessions).await;
     listed?;
     let printer = common.printer();
     let mut code = exit::OK;

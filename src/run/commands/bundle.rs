@@ -43,7 +43,6 @@ pub(crate) async fn write(common: &Common, path: &Path) -> Result<u8, Failure> {
     if !flow.fleet.busy {
         join_all(flow.fleet.sessions.values().map(clean_up)).await;
     }
-    flow.run.leave(&flow.fleet.sessions).await;
     for warning in written? {
         printer.note(&finding(Level::Warning, &warning, printer.stderr()));
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use skep_docker::Availability;
 use skep_event::Command;
 use skep_inventory::model::NodeName;
 use skep_plan::absent::Absent;
@@ -32,14 +33,16 @@ pub(crate) async fn reboot(common: &Common, nodes: &[NodeName]) -> Result<u8, Fa
 
 /// Moves the tasks of nodes to others.
 pub(crate) async fn drain(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
-    one_plan(common, &load(common)?, Command::NodeDrain, nodes, |view| availability(view, nodes, "drain"))
-        .await
+    one_plan(common, &load(common)?, Command::NodeDrain, nodes, |view| {
+        availability(view, nodes, Availability::Drain)
+    })
+    .await
 }
 
 /// Prepares nodes that are, or will be, off on purpose.
 pub(crate) async fn send_away(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
     let inventory = load(common)?;
-    let mut flow = Workflow::begin(common, &inventory, Command::Other("node away".to_owned()), nodes).await?;
+    let mut flow = Workflow::begin(common, &inventory, Command::NodeAway, nodes).await?;
     if let Some(plan) =
         execute::propose(&mut flow, DO_THIS, |view| skep_volumes::away::leave(view, nodes)).await
     {

@@ -90,7 +90,6 @@ impl Reader<'_> {
         let mut run = Run::quietly(self.common, &inventory, Default::default(), Command::Audit)?;
         run.identities = Arc::clone(self.identities.get_or_insert(Arc::clone(&run.identities)));
         let mut seen = Box::pin(run.observe(false)).await?;
-        run.leave(&seen.sessions).await;
         for Member { name, login, .. } in new {
             let fault =
                 seen.unreachable.remove(&name).unwrap_or_else(|| Fault::new(&name, "it was not read"));

@@ -36,11 +36,8 @@ pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> 
     let past_run = record.past_run();
     let run = Run::undoing(common, &inventory, &past_run, !plan_only)?;
     let mut flow = Workflow::open(run, !plan_only).await?;
-    if flow.halt.is_none()
-        && let Err(failure) = carry_out(&mut flow, &past_run, plan_only).await
-    {
-        flow.run.leave(&flow.fleet.sessions).await;
-        return Err(failure);
+    if flow.halt.is_none() {
+        carry_out(&mut flow, &past_run, plan_only).await?;
     }
     Ok(flow.end_for_all().await)
 }

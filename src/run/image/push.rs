@@ -12,8 +12,8 @@ use skep_event::Command;
 use skep_exec::apply::stack::{Manager, platform};
 use skep_exec::download::Delivery;
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::placement::eligible;
 use skep_stack::image::Image;
-use skep_stack::placement::eligible;
 use skep_stack::plan::NewImage;
 use skep_stack::pushed::{self, Pushed};
 use skep_view::report::Activity;
@@ -46,13 +46,13 @@ pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) ->
     let nodes = &transfer.shown.nodes;
     if is_known && nodes.is_empty() {
         printer.note(&format!("Nothing to do: the nodes that answer have this version of {}.", pushed.name));
-        return Ok(flow.end_on_swarm(code, None).await);
+        return Ok(flow.end_on_swarm(code, None));
     }
     if !nodes.is_empty() {
         printer.note(&format!("Plan: give {} to {}.", transfer.delivery.image.short(), list(nodes)));
     }
     if !flow.confirm(&format!("Use it for {} in all deploys from now on?", pushed.name)) {
-        return Ok(flow.end_on_swarm(exit::FAILED, None).await);
+        return Ok(flow.end_on_swarm(exit::FAILED, None));
     }
     pull::carry_out(flow.connections(), &[transfer], false).await.map_err(pull::before_any_change)?;
     record(&manager, &observed, &pushed).await?;
@@ -60,7 +60,7 @@ pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) ->
         "The next `skep stack deploy` or `skep up` gives this image to the services with {}.",
         pushed.name
     ));
-    Ok(flow.end_on_swarm(code, None).await)
+    Ok(flow.end_on_swarm(code, None))
 }
 
 /// Makes deploys ask the registry again.
@@ -69,14 +69,14 @@ pub(crate) async fn forget(common: &Common, name: &str) -> Result<u8, Failure> {
     let (flow, manager, observed) = Workflow::begin_on_swarm(common, &inventory, Command::ImageRm).await?;
     let Some((config, pushed)) = pushed::find(&observed, name) else {
         flow.run.note(&format!("Nothing to do: `skep image push` has given the swarm no image `{name}`."));
-        return Ok(flow.end_on_swarm(exit::OK, None).await);
+        return Ok(flow.end_on_swarm(exit::OK, None));
     };
     let agreed = flow.confirm(&format!("Take {} from its registry in all deploys from now on?", pushed.name));
     if agreed {
         manager.api().delete("remove a config", &format!("/configs/{}", config.id())).await?;
         flow.run.note("Services keep the image until their next deploy. `skep image prune` removes it when no rollback needs it.");
     }
-    Ok(flow.end_on_swarm(exit::of(agreed), None).await)
+    Ok(flow.end_on_swarm(exit::of(agreed), None))
 }
 
 fn checked(name: &str) -> Result<Image, Failure> {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use skep_docker::MemberState;
 use skep_exec::apply;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Host;
@@ -52,6 +53,6 @@ impl Run<'_> {
 }
 
 fn members_not_down(swarm: &OurSwarm) -> BTreeSet<NodeName> {
-    let records = swarm.nodes.iter().filter(|record| record.state != "down");
+    let records = swarm.nodes.iter().filter(|record| record.state != MemberState::Down);
     records.filter_map(labelled_name).cloned().map(NodeName).collect()
 }

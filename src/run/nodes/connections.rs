@@ -92,14 +92,6 @@ impl<'a> Connections<'a> {
             || self.first_session(node).is_some()
     }
 
-    /// Ends all sessions.
-    pub(crate) async fn leave(&self) {
-        self.run.print_unread();
-        let later = std::mem::take(&mut *locked(&self.access.later));
-        let sessions = later.values().flatten().map(|session| &**session).chain(self.fleet.sessions.values());
-        join_all(sessions.map(HostSession::finish)).await;
-    }
-
     fn first_session(&self, name: &NodeName) -> Option<&HostSession> {
         self.fleet.sessions.get(name).filter(|session| !session.is_gone())
     }

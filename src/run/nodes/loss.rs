@@ -6,9 +6,8 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use skep_agent::resource::file::sha256;
 use skep_base::atomic;
-use skep_event::Command;
 use skep_exec::apply::state_dir;
-use skep_plan::absent::{Absent, COMMAND, Loss};
+use skep_plan::absent::{Absent, Loss};
 use skep_plan::away;
 use skep_plan::cluster::ClusterView;
 
@@ -24,10 +23,6 @@ const VERSION: u32 = 1;
 struct Stored<L> {
     version: u32,
     loss: L,
-}
-
-pub(crate) fn command() -> Command {
-    Command::Other(COMMAND.to_owned())
 }
 
 /// The loss that a run on this computer has begun.

@@ -97,6 +97,5 @@ async fn read(run: &Run<'_>, node: Node) -> Option<Result<Host, Fault>> {
 async fn survey(session: HostSession) -> Result<Host, Fault> {
     let fleet::Survey { facts, observed, clock_offset_ms, .. } =
         session.survey_usage(old_machines::keys().into()).await?;
-    session.finish().await;
     Ok(Host { facts, observed, clock_offset_ms })
 }

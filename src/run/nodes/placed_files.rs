@@ -14,12 +14,11 @@ use skep_agent::resource::{Key, Kind, Observed};
 use skep_agent::server::data::Question;
 use skep_agent::sync::folder::FolderState;
 use skep_agent::sync::{Asked, Destination, Work};
-use skep_exec::data;
 use skep_exec::fleet::HostSession;
 use skep_exec::node_files::NodeFiles;
 use skep_inventory::model::{Inventory, Node, Placed, Stack};
 use skep_plan::cluster::Host;
-use skep_plan::placed_contents::desired;
+use skep_plan::plan::placed_contents::desired;
 use skep_stack::project::local::compose_file;
 use skep_stack::sync::findings::{Report, UP};
 use skep_stack::sync::local::{LocalFiles, Source};
@@ -168,7 +167,7 @@ impl Entry<'_> {
         // A service that reads a folder above the entry only watches its host.
         all.retain(|bind| bind.is_writable || bind.path.starts_with(&self.placed.to));
         if self.has_engine {
-            let volumes = data::ask(self.session, &Question::default()).await?.volumes?;
+            let volumes = self.session.call(&Question::default()).await?.volumes?;
             let folders = volumes.into_iter().filter(|volume| volume.kind == VolumeKind::Folder);
             all.extend(folders.map(|folder| Bind {
                 path: folder.path,

@@ -1,10 +1,10 @@
 //! Warns of what stays in effect although its key has left the inventory.
 
+use skep_docker::of_stack;
 use skep_plan::cluster::lasting::Lasting;
 use skep_plan::cluster::revisions::Revisions;
 use skep_plan::cluster::{ClusterView, Finding};
 use skep_stack::compose;
-use skep_stack::plan::of_stack;
 
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;

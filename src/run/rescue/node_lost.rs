@@ -12,6 +12,7 @@ use std::time::Duration;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use skep_base::words::typed_word;
+use skep_event::Command;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_inventory::sharing;
 use skep_plan::absent::{Absent, Loss};
@@ -95,7 +96,7 @@ pub(crate) async fn run(common: &Common, arguments: &Arguments) -> Result<u8, Fa
     loss = arguments.add_to(loss, &inventory);
     if !listed.is_empty() {
         let mut run =
-            Run::begin(common, &inventory, choices(common, &Default::default()), loss::command(), true)?;
+            Run::begin(common, &inventory, choices(common, &Default::default()), Command::NodeLost, true)?;
         run.words.clone_from(&loss.words);
         run.reading.left_out.clone_from(&listed);
         run.policy = policy(listed, Deploys::NoEdit);
@@ -103,17 +104,11 @@ pub(crate) async fn run(common: &Common, arguments: &Arguments) -> Result<u8, Fa
         if let Some(begun) = Absent::of(&flow.view()).loss {
             loss = arguments.add_to(begun, &inventory);
         }
-        let after = match Box::pin(give_up(&mut flow, arguments, &mut loss)).await {
-            Ok(Some(after)) => after,
-            Ok(None) => return Ok(flow.end().await),
-            Err(failure) => {
-                flow.connections().leave().await;
-                return Err(failure);
-            }
+        let Some(after) = Box::pin(give_up(&mut flow, arguments, &mut loss)).await? else {
+            return Ok(flow.end().await);
         };
         common.cue(Cue::Continues);
         flow.finish(exit::OK);
-        flow.connections().leave().await;
         drop(flow);
         inventory = inventory.replaced_by(after);
     }
@@ -125,14 +120,13 @@ pub(crate) async fn run(common: &Common, arguments: &Arguments) -> Result<u8, Fa
 }
 
 fn policy(given_up: Vec<NodeName>, deploys: Deploys) -> Policy {
-    Policy { given_up, deploys, ..super::policy(&loss::command()) }
+    Policy { given_up, deploys, ..super::policy(&Command::NodeLost) }
 }
 
 /// The loss that another computer has begun.
 async fn loss_on_nodes(common: &Common, inventory: &Inventory) -> Result<Loss, Failure> {
-    let run = Run::quietly(common, inventory, choices(common, &Default::default()), loss::command())?;
+    let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::NodeLost)?;
     let flow = Workflow::open(run, false).await?;
-    flow.connections().leave().await;
     Ok(Absent::of(&flow.view()).loss.unwrap_or_default())
 }
 

@@ -101,9 +101,8 @@ impl Replaced {
         let own = old.stacks.iter().filter(|stack| stack.compose_on.as_ref() == Some(node));
         let mut loss = Loss { projects: own.map(|stack| stack.name.clone()).collect(), ..Loss::default() };
         lost_work::note(connections, &catalog.swarm, &mut loss);
-        let projects = lost_work::read_projects(connections, &catalog, target, &mut loss).await;
-        connections.leave().await;
-        let LostProjects { saved, needs, .. } = projects?;
+        let LostProjects { saved, needs, .. } =
+            lost_work::read_projects(connections, &catalog, target, &mut loss).await?;
         let lost_data = LostData {
             catalog: &catalog,
             needs: &needs,
@@ -133,7 +132,6 @@ async fn check_only_node_is_off(common: &Common, old: &Inventory, new: &str) -> 
     let common = Common { wait: Some(Duration::ZERO), ..common.clone() };
     let run = Run::quietly(&common, old, Default::default(), Command::Status)?;
     let fleet = run.observe(false).await?;
-    run.leave(&fleet.sessions).await;
     if fleet.hosts.values().all(|host| host.facts.swarm_files.certificate.is_empty()) {
         return Ok(());
     }

@@ -52,13 +52,10 @@ pub(crate) async fn run(
         found = Box::pin(read(flow.connections(), lost, wanted, selection, target)).await;
     }
     let Copies { catalog, chosen, warnings } = found;
-    if !catalog.states.contains_key(lost)
-        && let Err(unknown) = known_nodes(&inventory, std::slice::from_ref(lost), |name| {
+    if !catalog.states.contains_key(lost) {
+        known_nodes(&inventory, std::slice::from_ref(lost), |name| {
             format!("neither the inventory nor the backups have a node `{name}`")
-        })
-    {
-        flow.connections().leave().await;
-        return Err(unknown);
+        })?;
     }
     if let Some(refusal) = take_over::refusal(&catalog, lost, answers) {
         flow.show(&Plan::refused(vec![refusal]));

@@ -42,7 +42,7 @@ pub(super) fn warn_of_moves(
     planned: &Planned,
     (before, after): (&SwarmSnapshot, &SwarmSnapshot),
 ) {
-    let floating = connections.run.inventory.floating().iter().map(|one| one.socket()).collect();
+    let floating = connections.run.inventory.floating.iter().map(|one| one.socket()).collect();
     for work in &planned.work {
         if let Some(warning) = moved_ports::warning(work.name(), before, after, &floating) {
             connections.run.warn(&warning);

@@ -9,7 +9,7 @@ use skep_engine::{Api, Error};
 use skep_exec::fleet::HostSession;
 use skep_import::stack::project::{Engine, Project};
 use skep_inventory::model::{Inventory, NodeName};
-use skep_stack::placement::eligible;
+use skep_plan::cluster::placement::eligible;
 use skep_stack::replaces;
 
 use super::options::Sources;
@@ -101,7 +101,7 @@ impl Replaced {
                 );
             }
         }
-        for (stack, node) in &inventory.swarm.projects {
+        for (stack, node) in &inventory.projects {
             let own = written
                 .iter()
                 .map(|service| service.spec())

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use skep_docker::{Member, SwarmSnapshot};
+use skep_docker::{Member, SwarmSnapshot, of_stack};
 use skep_event::{Command, Event};
 use skep_exec::apply::stack::{self, Contents, Manager, Resolve};
 use skep_gate::deployment::{Deployment, DeploymentFacts};
@@ -18,7 +18,7 @@ use skep_volumes::before_update::{Precaution, announce, only_copied};
 use skep_stack::addresses;
 use skep_stack::load::Project;
 use skep_stack::login::Logins;
-use skep_stack::plan::{Options, StackPlan, Versions, of_stack};
+use skep_stack::plan::{Options, StackPlan, Versions};
 use skep_stack::plugins::{Plugin, missing};
 use skep_stack::sync::findings;
 use skep_stack::sync::services::{Delivery, ServiceFiles};
@@ -298,7 +298,7 @@ pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> R
     };
     flow.run.show_stack(&shown);
     common.cue(Cue::Present);
-    Ok(flow.end_on_swarm(code, None).await)
+    Ok(flow.end_on_swarm(code, None))
 }
 
 pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failure> {
@@ -312,7 +312,6 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
         && !arguments.trust_inventory
         && let Some(refusal) = served::behind(&flow.run, &manager).await
     {
-        flow.connections().leave().await;
         return Err(Failure::new(exit::REFUSED, &refusal.message).help(refusal.help()));
     }
     taken_back::check_retries(flow.connections(), &observed)?;
@@ -328,11 +327,11 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
         Ok(went_well) => exit::of(went_well),
         Err(failure) => {
             flow.run.print_failure(&failure);
-            return Ok(flow.end_on_swarm(failure.code, None).await);
+            return Ok(flow.end_on_swarm(failure.code, None));
         }
     };
     let has_failed = code != exit::OK && prepared.shown.problems.is_empty() && !common.is_declined();
-    let code = flow.end_on_swarm(code, has_failed.then(|| format!("stack ps {}", read.1.name))).await;
+    let code = flow.end_on_swarm(code, has_failed.then(|| format!("stack ps {}", read.1.name)));
     let is_new = of_stack(&observed.services, &read.1.name).next().is_none();
     if code == exit::OK && is_new {
         new_entry::offer(common, &inventory, &read.1.name, &files.sources);
@@ -483,7 +482,7 @@ async fn deploy_to_swarm(
         Box::pin(standby::prepare(connections, manager)).await;
         afterwards::warn_of_anonymous(connections, planned, &observed).await;
         afterwards::warn_of_moves(connections, planned, (before, &observed));
-        let floating = flow.run.inventory.floating().iter().map(|one| one.socket()).collect();
+        let floating = flow.run.inventory.floating.iter().map(|one| one.socket()).collect();
         let each = of_stack(&observed.services, &wanted.name).map(|service| {
             (service.name().to_owned(), addresses::with_floating(service, &observed, &floating))
         });

@@ -48,19 +48,15 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
     }
     let (mut session, _, swarm) = manager::connect(&run).await?;
     if let Some(project) = Selection::of(&inventory, &select::full_name(&swarm, service)?, &[]) {
-        session.finish().await;
         return Box::pin(in_project(run, &project, replica, arguments)).await;
     }
     let (task, node) = task(&swarm, &arguments.service, &run.choices)?;
     if session.node().0 != node {
-        session.finish().await;
         let unknown = || Failure::failed(format!("the task runs on {node}, which is not in the inventory"));
         let other = manager::session(&run, inventory.node(&node.into()).ok_or_else(unknown)?).await;
         session = other.map_err(|fault| Failure::new(exit::UNREACHABLE, fault))?;
     }
-    let code = until_stopped(&run, &session, task.container_id().unwrap_or_default(), arguments).await;
-    session.finish().await;
-    code
+    until_stopped(&run, &session, task.container_id().unwrap_or_default(), arguments).await
 }
 
 /// Needs no manager.
@@ -71,9 +67,7 @@ async fn in_project(
     arguments: &Exec,
 ) -> Result<u8, Failure> {
     let flow = Workflow::without_hosts(run);
-    let code = in_container(flow.connections(), project, replica, arguments).await;
-    flow.connections().leave().await;
-    code
+    in_container(flow.connections(), project, replica, arguments).await
 }
 
 async fn in_container(

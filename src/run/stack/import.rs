@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 use skep_base::words::{list, typed_word};
-use skep_docker::{Info, SwarmSnapshot};
+use skep_docker::{Info, SwarmSnapshot, of_stack};
 use skep_engine::Api;
 use skep_event::Command;
 use skep_exec::apply::stack::{self, Manager};
@@ -18,7 +18,7 @@ use skep_import::stack::{Imported, import};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
 use skep_stack::login::Logins;
-use skep_stack::plan::{StackPlan, of_stack};
+use skep_stack::plan::StackPlan;
 use skep_view::report::{Cue, Level, finding};
 use skep_volumes::renames::outside;
 
@@ -112,7 +112,7 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
     if push_advice(&inventory).is_some() {
         run.note(&importer.written.take().for_serve().unwrap_or_default());
     }
-    Ok(importer.flow.end_on_swarm(code, None).await)
+    Ok(importer.flow.end_on_swarm(code, None))
 }
 
 /// Refuses names that cannot be a stack's, so none leads to another folder.

@@ -77,10 +77,7 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
     let observed = Arc::new(observed);
     let services = match select::find(&inventory, &observed, &arguments.stack, &arguments.services)? {
         Chosen::Services(services) => services,
-        Chosen::Project(project) => {
-            session.finish().await;
-            return Box::pin(of_project(run, &project, arguments)).await;
-        }
+        Chosen::Project(project) => return Box::pin(of_project(run, &project, arguments)).await,
     };
     let range = LogRange { tail: arguments.tail, since: arguments.since, follow: arguments.follow };
     let ends = LogEnds::read(&manager, &services, range).await;
@@ -114,9 +111,6 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
         }
     };
     print(merged.take());
-    for session in sessions {
-        session.finish().await;
-    }
     ended.map_err(|why| Failure::failed(why).help("`skep status` shows whether all nodes are up"))?;
     if !run.stop.is_asked() {
         check_ends(&merged.ends, &services, &observed)?;
@@ -127,9 +121,7 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
 /// Needs no manager.
 async fn of_project(run: Run<'_>, project: &Selection<'_>, arguments: &Logs) -> Result<u8, Failure> {
     let flow = Workflow::without_hosts(run);
-    let ended = print_project(flow.connections(), project, arguments).await;
-    flow.connections().leave().await;
-    ended.map(|()| exit::OK)
+    print_project(flow.connections(), project, arguments).await.map(|()| exit::OK)
 }
 
 /// Lines are sorted by their times, unless they are followed.

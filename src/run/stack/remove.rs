@@ -49,11 +49,11 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
         flow.run.show_stack(&decision.plan().shown);
     }
     let Some((changes, projects)) = all_allowed(decisions).zip(all_allowed(of_projects)) else {
-        return Ok(flow.end_on_swarm(exit::FAILED, None).await);
+        return Ok(flow.end_on_swarm(exit::FAILED, None));
     };
     let is_idle = changes.is_empty() && projects.is_empty();
     if !is_idle && !flow.confirm("Remove this? Named volumes stay.") {
-        return Ok(flow.end_on_swarm(exit::FAILED, None).await);
+        return Ok(flow.end_on_swarm(exit::FAILED, None));
     }
     // They may be in a network of the other stacks.
     for project in &projects {
@@ -69,7 +69,7 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
             list(&listed)
         ));
     }
-    Ok(flow.end_on_swarm(exit::of(!others_run.contains(&false)), None).await)
+    Ok(flow.end_on_swarm(exit::of(!others_run.contains(&false)), None))
 }
 
 /// Any other unknown name is that of a stack which is removed already.

@@ -47,7 +47,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
                 arguments.timeout,
             );
             let deployed = Box::pin(deploy).await.inspect_err(|failure| flow.run.print_failure(failure));
-            return Ok(flow.end_on_swarm(deployed.map_or_else(|failure| failure.code, exit::of), None).await);
+            return Ok(flow.end_on_swarm(deployed.map_or_else(|failure| failure.code, exit::of), None));
         }
     };
     let (restarted, others): (Vec<_>, Vec<_>) = services.into_iter().partition(|it| was_only_restarted(it));
@@ -100,7 +100,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     if went_well {
         Box::pin(standby::prepare(flow.connections(), &manager)).await;
     }
-    Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+    Ok(flow.end_on_swarm(exit::of(went_well), None))
 }
 
 fn with_its_data(service: &str) -> String {
@@ -151,7 +151,7 @@ pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8,
         Chosen::Services(services) => services,
         Chosen::Project(project) => {
             let went_well = Box::pin(commands::restart(&flow, &swarm, &project, arguments.timeout)).await?;
-            return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
+            return Ok(flow.end_on_swarm(exit::of(went_well), None));
         }
     };
     let (stopped, services): (Vec<_>, Vec<_>) =
@@ -171,5 +171,5 @@ pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8,
         }
         None => false,
     };
-    Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+    Ok(flow.end_on_swarm(exit::of(went_well), None))
 }

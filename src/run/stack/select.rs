@@ -4,10 +4,9 @@
 use std::collections::BTreeSet;
 
 use skep_base::words::list;
-use skep_docker::{Service, SwarmSnapshot};
+use skep_docker::{Service, SwarmSnapshot, of_stack};
 use skep_inventory::Inventory;
 use skep_stack::compose::Note;
-use skep_stack::plan::of_stack;
 
 use super::compose::select::Selection;
 use crate::run::failure::Failure;

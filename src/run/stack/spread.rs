@@ -1,12 +1,12 @@
 //! `skep stack spread`, and the same after `skep start`.
 
-use skep_docker::{Member, Service, SwarmSnapshot};
+use skep_docker::{Member, Service, SwarmSnapshot, of_stack};
 use skep_event::Command;
 use skep_exec::apply::stack::Manager;
 use skep_exec::scheduler;
 use skep_gate::{Origin, StackChange};
 use skep_stack::compare::Change;
-use skep_stack::plan::{ServiceAction, ServicePlan, StackPlan, of_stack};
+use skep_stack::plan::{ServiceAction, ServicePlan, StackPlan};
 use skep_stack::spread::{Uneven, uneven};
 
 use super::{START_LIMIT, unknown_stack};
@@ -33,7 +33,7 @@ pub(crate) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Fail
         return Err(unknown_stack(stack));
     }
     let went_well = spread(flow.connections(), &manager, &swarm, stack, || flow.confirm(DO_THIS)).await;
-    Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+    Ok(flow.end_on_swarm(exit::of(went_well), None))
 }
 
 /// Spreads the tasks that the first nodes got. Returns whether all of them run again.

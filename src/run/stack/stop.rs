@@ -23,14 +23,14 @@ use crate::run::{execute, exit, gate};
 
 pub(crate) async fn run(common: &Common, arguments: &Services, wish: Wish) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let command = Command::Other(if wish == Wish::Stop { "stack stop" } else { "stack start" }.to_owned());
+    let command = if wish == Wish::Stop { Command::StackStop } else { Command::StackStart };
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, command).await?;
     let mut change = match select::find(&inventory, &swarm, &arguments.stack, &arguments.services)? {
         Chosen::Services(services) => wish.plan(&services, &swarm),
         Chosen::Project(project) => {
             let switch = commands::switch(&flow, (&manager, &swarm), &project, wish, arguments.timeout);
             let went_well = Box::pin(switch).await?;
-            return Ok(flow.end_on_swarm(exit::of(went_well), None).await);
+            return Ok(flow.end_on_swarm(exit::of(went_well), None));
         }
     };
     if change.planned.work.is_empty() {
@@ -49,7 +49,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services, wish: Wish) -> Re
         }
         None => false,
     };
-    Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+    Ok(flow.end_on_swarm(exit::of(went_well), None))
 }
 
 /// The data of a stopped service may have been lost with their node.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, stream};
 use skep_base::words::{list, typed_word};
-use skep_docker::{Container, Spec, SwarmSnapshot};
+use skep_docker::{Container, Spec, SwarmSnapshot, of_stack};
 use skep_engine::{Api, Error};
 use skep_event::{Command, Event};
 use skep_exec::apply::millis;
@@ -14,7 +14,7 @@ use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask, re
 use skep_gate::{Allowed, Decision, Origin, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_stack::convert::Stack;
-use skep_stack::plan::{StackPlan, advice, of_stack};
+use skep_stack::plan::{StackPlan, advice};
 use skep_stack::replaces;
 use skep_wait::stop::must_finish;
 
@@ -197,7 +197,7 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
         flow.run.print_failure(&failure);
         failure.code
     });
-    Ok(flow.end_on_swarm(code, None).await)
+    Ok(flow.end_on_swarm(code, None))
 }
 
 fn not_imported(name: &str, inventory: &Inventory) -> Failure {

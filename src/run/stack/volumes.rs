@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use skep_base::words::list;
-use skep_docker::{Member, SwarmSnapshot, VolumeOptions};
+use skep_docker::{Member, SwarmSnapshot, VolumeOptions, of_stack};
 use skep_engine::Error;
 use skep_event::Command;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::plan::volumes::{OldVolume, recreate};
-use skep_stack::placement::eligible;
-use skep_stack::plan::of_stack;
 use skep_stack::trial::{Volume, is_same, volumes};
 
 use crate::run::execute;

@@ -31,12 +31,12 @@ pub(crate) async fn check(connections: Connections<'_>, stacks: &Stacks, plan: &
         return;
     }
     let inventory = connections.run.inventory;
-    for floating in inventory.floating() {
+    for floating in &inventory.floating {
         plan.refusals.extend(unknown_name(connections, floating).await);
     }
     let offered =
         || connections.fleet.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
-    for floating in inventory.floating().iter().filter(|it| offered().all(|known| *known != it.socket())) {
+    for floating in inventory.floating.iter().filter(|it| offered().all(|known| *known != it.socket())) {
         let address = floating.address;
         let place = place(inventory, floating);
         let candidates = candidates(connections, floating);
@@ -127,7 +127,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>) -> Outcome {
 
 /// Waits until each address has one carrier. Returns whether it has. If that is so already, no host is read again.
 pub(crate) async fn await_carriers(flow: &mut Workflow<'_>) -> bool {
-    if flow.run.inventory.floating().is_empty() || !flow.run.common.limit.is_empty() {
+    if flow.run.inventory.floating.is_empty() || !flow.run.common.limit.is_empty() {
         return true;
     }
     let mut swarm = SwarmSnapshot::default();

@@ -157,7 +157,7 @@ fn leads_on(flow: &Workflow<'_>, done: &Plan) -> bool {
         |action: &SwarmAction| matches!(action, SwarmAction::Remove { .. } | SwarmAction::Forget { .. });
     // The firewall closes to a member only after it has left.
     let closes =
-        flow.run.inventory.firewall().is_some() && done.swarm_actions().any(|(_, action)| is_removal(action));
+        flow.run.inventory.firewall.is_some() && done.swarm_actions().any(|(_, action)| is_removal(action));
     // The reboot of a resize comes before skep has set the boot files, so the kernel may then lack a controller.
     let has_resized = done.steps().any(|(_, step)| matches!(step.action, Action::Change(Change::Resize(()))));
     // Only a member whose engine has started is made available again.

@@ -1,6 +1,7 @@
 //! The part of `skep up` that finishes a restore of the swarm. Until then, all members are paused.
 
 use skep_base::words::list;
+use skep_docker::MemberState;
 use skep_plan::cluster::{Finding, restoring, waits};
 use skep_plan::plan::swarm::{outsiders, rescue};
 use skep_plan::plan::{Plan, firewall};
@@ -17,8 +18,9 @@ use crate::run::{execute, settle};
 /// Takes the labels of volumes from the members that do not have their data. Returns whether that is done.
 pub(crate) async fn correct_labels(flow: &mut Workflow<'_>) -> bool {
     // Until the swarm has given a lost member up, its tasks seem to run.
-    let knows_all =
-        |flow: &Workflow<'_>| flow.view().membership().records().all(|record| record.state != "unknown");
+    let knows_all = |flow: &Workflow<'_>| {
+        flow.view().membership().records().all(|record| record.state != MemberState::Unknown)
+    };
     settle::look_until(flow, Wait::new("the swarm to give up its lost members", waits::START), knows_all)
         .await;
     let Some(via) = flow.view().manager() else { return false };

@@ -10,8 +10,8 @@ use skep_agent::resource::mount::unit_name;
 use skep_agent::server::release::OldShare;
 use skep_base::words::{shell_word, small_size};
 use skep_event::part::{Intention, Part};
+use skep_exec::apply::project::folder;
 use skep_exec::fleet::HostSession;
-use skep_exec::{data, project};
 use skep_inventory::model::{NodeName, Share};
 use skep_plan::cluster::Finding;
 use skep_plan::new_server::{self, withhold};
@@ -163,8 +163,8 @@ impl Arrival {
                 .await?;
             // Tasks with a volume may have started again meanwhile.
             release(connections, &self.old).await?;
-            project::copy_beside((&sessions[node], folder), (&sessions[server], &path)).await?;
-            project::ask::<()>(&sessions[server], &Request::Arrive(path.clone(), [].into())).await
+            folder::copy_beside((&sessions[node], folder), (&sessions[server], &path)).await?;
+            folder::ask::<()>(&sessions[server], &Request::Arrive(path.clone(), [].into())).await
         };
         let Err(fault) = copy.await else { return Ok(()) };
         let state = if self.go_back(connections, node).await.is_ok() {
@@ -197,7 +197,7 @@ impl Arrival {
 /// Lets all nodes that answer let go of a share. Tasks and projects start again later in the run.
 pub(in crate::run) async fn release(connections: Connections<'_>, old: &OldShare) -> Result<(), Fault> {
     let Connections { run, fleet, .. } = connections;
-    let ask = async |session: &HostSession| data::release(session, old).await;
+    let ask = async |session: &HostSession| session.call(old).await.flatten();
     for (node, stopped) in connections.on_nodes(|node| fleet.hosts.contains_key(node), ask).await {
         let stopped = stopped.map_err(|fault| Fault { what: format!("{node}: {}", fault.what), ..fault })?;
         for (name, _) in stopped

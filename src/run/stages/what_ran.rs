@@ -16,7 +16,7 @@ use skep_stack::compose::{Document, Note};
 use skep_stack::health::Assessment;
 use skep_stack::login::Logins;
 use skep_stack::moved_shares::MovedShares;
-use skep_stack::project::{Remembers, earlier, share_volumes};
+use skep_stack::project::{earlier, share_volumes};
 use skep_stack::recovery::starting_on;
 use skep_stack::sync::local::LocalFiles;
 use skep_stack::{placement, trial, volumes};
@@ -257,13 +257,13 @@ async fn deploy_saved(
     local: &LocalFiles,
 ) -> Result<bool, Failure> {
     let (name, policy) = (target.name, &flow.run.policy);
-    document.memory_mut().stopped = policy.restored_projects.get(name).cloned().unwrap_or_default();
+    document.memory.stopped = policy.restored_projects.get(name).cloned().unwrap_or_default();
     let judged = Box::pin(target.plan_arrival(document.clone(), local)).await?;
     let (shown, work) = &judged;
     if work.is_some() || !policy.has_new_machine {
         return Box::pin(carry_out(flow, manager, judged)).await;
     }
-    document.memory_mut().stopped = document.services().map(|service| service.key.to_owned()).collect();
+    document.memory.stopped = document.services().map(|service| service.key.to_owned()).collect();
     let (_, Some(work)) = Box::pin(target.plan_arrival(document, local)).await? else {
         return Box::pin(carry_out(flow, manager, judged)).await;
     };

@@ -8,7 +8,6 @@ use skep_agent::backup::stored::{Answer, Question};
 use skep_agent::server::data::Measured;
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_exec::apply::backup::{held_snapshots, stored_states};
-use skep_exec::data;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::failing;
@@ -108,7 +107,7 @@ async fn ask_nodes(
     let questions = BTreeMap::from_iter(
         nodes.iter().filter_map(|node| Some((&node.name, sources.question(&catalog, &node.name)?))),
     );
-    let ask = async |session: &HostSession| data::ask(session, &questions[session.node()]).await;
+    let ask = async |session: &HostSession| session.call(&questions[session.node()]).await;
     for (node, answer) in connections.on_nodes(|node| questions.contains_key(node), ask).await {
         match (sources.answers.get_mut(&node), answer) {
             (None, answer) => {

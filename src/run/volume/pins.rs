@@ -7,11 +7,11 @@ use skep_base::words::list;
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Host;
+use skep_plan::cluster::local_files::uses;
 use skep_plan::cluster::volume_backups::after_restore;
 use skep_plan::cluster::volume_labels::{Place, all_places};
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
-use skep_stack::local_files::uses;
 use skep_stack::pins;
 use skep_volumes::{new_pins, renames, restored};
 

@@ -51,9 +51,7 @@ pub(in crate::run) async fn newest(
     let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::SwarmRestore)?;
     let flow = Workflow::open(run, false).await?;
     let catalog = catalog::read(flow.connections(), History::Whole).await;
-    let content = fetch(flow.connections(), &catalog, most).await;
-    flow.run.leave(&flow.fleet.sessions).await;
-    content?.ok_or_else(|| {
+    fetch(flow.connections(), &catalog, most).await?.ok_or_else(|| {
         Failure::failed("the backups of the volumes have no backup of the swarm")
             .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")
     })

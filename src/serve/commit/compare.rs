@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ring::hmac::Key;
-use skep_docker::SwarmSnapshot;
+use skep_docker::{SwarmSnapshot, of_stack};
 use skep_event::Command;
 use skep_exec::apply::stack::Resolve;
 use skep_plan::cluster::Cause;
@@ -12,7 +12,7 @@ use skep_stack::convert::Stack;
 use skep_stack::health::Condition;
 use skep_stack::ledger::{Ledger, ServiceRecord, Standing, fingerprint};
 use skep_stack::load::Project;
-use skep_stack::plan::{Options, ServiceAction, ServicePlan, StackPlan, of_stack};
+use skep_stack::plan::{Options, ServiceAction, ServicePlan, StackPlan};
 
 use super::read::CommitFiles;
 
@@ -61,7 +61,6 @@ pub(super) async fn plan(
         None,
     )
     .await;
-    flow.connections().leave().await;
     Ok(prepared?.shown)
 }
 

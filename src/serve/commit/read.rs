@@ -112,7 +112,7 @@ fn named_files(inventory: &Inventory) -> impl Iterator<Item = &Path> {
         .chain(placed)
         .chain(&inventory.templates.folder)
         .chain(key)
-        .chain(&inventory.authorities().file)
+        .chain(&inventory.authorities.file)
         .map(PathBuf::as_path)
 }
 

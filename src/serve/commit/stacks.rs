@@ -6,16 +6,16 @@ use std::sync::{Arc, Mutex};
 
 use ring::hmac::Key;
 use skep_agent::host::locked;
-use skep_docker::{Member, Spec, SwarmSnapshot, request};
+use skep_docker::{Member, Spec, SwarmSnapshot, of_stack, request};
 use skep_event::{Command, Event};
 use skep_exec::apply::stack::Resolve;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::plan::serve::{files_key, project_key};
 use skep_stack::convert::{Service, Stack};
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
 use skep_stack::on_purpose;
-use skep_stack::placement::eligible;
-use skep_stack::plan::{Options, of_stack};
+use skep_stack::plan::Options;
 use skep_stack::taken_back::have_same_tag;
 use skep_stack::{pins, replaces};
 use skep_volumes::new_pins;
@@ -24,6 +24,7 @@ use super::held_events::HeldEvents;
 use super::read::{CommitFiles, binds};
 use super::{Findings, compare, return_of};
 use crate::run::failure::Failure;
+use crate::run::nodes::connections::Access;
 use crate::run::stack::deploy::{Prepared, carry_out};
 use crate::run::stack::schedule::{Schedule, Slot, calm_swarm};
 use crate::run::workflow::Workflow;
@@ -204,7 +205,8 @@ impl Deployment<'_> {
         let is_next = slot.is_next();
         let mut prepared = Box::pin(self.plan(&flow, read, changed)).await;
         if !is_next && slot.may_lack_others(&prepared) {
-            flow.connections().leave().await;
+            // No connection stays open during the wait.
+            flow.access = Access::default();
             slot.stand_back().await;
             slot.take_turn().await;
             flow = compare::workflow(self.reconciler, flow.run, &stack.name).await;
@@ -222,7 +224,7 @@ impl Deployment<'_> {
             }
             done => done?,
         };
-        flow.end_on_swarm(exit::of(went_well), None).await;
+        flow.end_on_swarm(exit::of(went_well), None);
         let problem =
             prepared.shown.problems.first().map(|problem| format!("{}; {}", problem.message, problem.help()));
         let problem = problem.or_else(|| locked(&causes).first().cloned()).map(|cause| format!(": {cause}"));

@@ -55,7 +55,6 @@ pub(super) async fn follow(
         Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Outdated)?,
     );
     let (projects, unread) = deployed(flow.connections(), swarm, is_named).await;
-    flow.connections().leave().await;
 
     let mut waits = Vec::from_iter(unread.into_iter().map(|finding| finding.message));
     let mut code = exit::OK;
@@ -180,5 +179,5 @@ async fn update(
         let record = ImageRecord { state: state.clone(), ..record };
         reconciler.note(|ledger| drop(ledger.images.insert(format!("{name}_{key}"), record.clone()))).await?;
     }
-    Ok(flow.end_on_swarm(exit::of(state == ImageState::Deployed), None).await)
+    Ok(flow.end_on_swarm(exit::of(state == ImageState::Deployed), None))
 }

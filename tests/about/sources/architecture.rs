@@ -87,13 +87,9 @@ fn some_libraries_are_named_by_one_crate_only() {
             crates().into_iter().filter(|src| dependencies(src).iter().any(|name| name == library)),
         )
     };
-    for (library, owner) in [
-        ("russh", "ssh"),
-        ("bollard", "engine"),
-        ("indicatif", "view"),
-        ("reqwest", "http"),
-        ("tokio-rustls", "http"),
-    ] {
+    for (library, owner) in
+        [("russh", "ssh"), ("indicatif", "view"), ("reqwest", "http"), ("tokio-rustls", "http")]
+    {
         assert_eq!(users(library), [format!("crates/{owner}/src")], "{library}");
     }
 }

@@ -18,21 +18,24 @@ pub(super) fn info(info: Info<'_>, started_unix_ms: i64) -> Result<Running, Stri
         storage_driver: info.storage_driver().to_owned(),
         live_restore: info.has_live_restore(),
         started_unix_ms,
-        swarm: view(swarm)?,
+        swarm: SwarmView::read(swarm)?,
         settings: settings(info),
     })
 }
 
-fn view(swarm: Membership<'_>) -> Result<SwarmView, String> {
-    Ok(SwarmView {
-        state: state(swarm.state())?,
-        node_id: swarm.node_id().to_owned(),
-        node_addr: swarm.address().to_owned(),
-        control: swarm.cluster().is_some(),
-        error: swarm.error().to_owned(),
-        managers: swarm.managers().map(str::to_owned).collect(),
-        cluster: swarm.cluster().map(cluster),
-    })
+impl SwarmView {
+    /// Reads an engine's answer. Fails if skep does not know the state that it names.
+    pub fn read(swarm: Membership<'_>) -> Result<Self, String> {
+        Ok(Self {
+            state: state(swarm.state())?,
+            node_id: swarm.node_id().to_owned(),
+            node_addr: swarm.address().to_owned(),
+            control: swarm.cluster().is_some(),
+            error: swarm.error().to_owned(),
+            managers: swarm.managers().map(str::to_owned).collect(),
+            cluster: swarm.cluster().map(cluster),
+        })
+    }
 }
 
 fn state(name: &str) -> Result<SwarmState, String> {
@@ -75,22 +78,29 @@ fn node(node: &Member, cluster: ClusterInfo<'_>) -> Result<SwarmNode, String> {
     if node.id().is_empty() {
         return Err("GET /nodes: a node has no ID".to_owned());
     }
-    Ok(SwarmNode {
-        id: node.id().to_owned(),
-        hostname: node.hostname().to_owned(),
-        role: node.role().as_str().to_owned(),
-        availability: node.availability().as_str().to_owned(),
-        state: node.state().as_str().to_owned(),
-        addr: node.address().to_owned(),
-        leader: node.is_leader(),
-        reachability: node.reachability().map(|state| state.as_str().to_owned()),
-        labels: node.labels().to_map(),
-        engine_version: node.engine_version().to_owned(),
-        architecture: node.platform().architecture().to_owned(),
-        certificate: match node.has_root_of(cluster) {
-            Some(true) => Trust::Ready,
-            Some(false) => Trust::Outdated,
-            None => Trust::Unknown,
-        },
-    })
+    let certificate = match node.has_root_of(cluster) {
+        Some(true) => Trust::Ready,
+        Some(false) => Trust::Outdated,
+        None => Trust::Unknown,
+    };
+    Ok(SwarmNode { certificate, ..node.into() })
+}
+
+impl From<&Member> for SwarmNode {
+    fn from(node: &Member) -> Self {
+        Self {
+            id: node.id().to_owned(),
+            hostname: node.hostname().to_owned(),
+            role: node.role(),
+            availability: node.availability(),
+            state: node.state(),
+            addr: node.address().to_owned(),
+            leader: node.is_leader(),
+            reachability: node.reachability(),
+            labels: node.labels().to_map(),
+            engine_version: node.engine_version().to_owned(),
+            architecture: node.platform().architecture().to_owned(),
+            certificate: Trust::Unknown,
+        }
+    }
 }

@@ -20,7 +20,6 @@ pub struct LogEnd {
     /// The position of the entry in the log.
     pub index: u64,
     /// The position of the entry that last changed who is a manager, as far as it is decided. 0 if it is not in the log.
-    #[serde(default)]
     pub members: u64,
 }
 

@@ -62,10 +62,10 @@ fn a_manager_lists_the_nodes() {
         assert_eq!(cluster.labels.get("skep.swarm").map(String::as_str), Some("cluster"), "{version}");
         let nodes = cluster.nodes.expect("a manager lists the nodes");
         let (leader, worker) = (&nodes[0], &nodes[1]);
-        assert_eq!((leader.leader, leader.reachability.as_deref()), (true, Some("reachable")), "{version}");
-        assert_eq!((worker.leader, worker.reachability.as_deref()), (false, None), "{version}");
+        assert_eq!((leader.leader, leader.reachability), (true, Some(Reachability::Reachable)), "{version}");
+        assert_eq!((worker.leader, worker.reachability), (false, None), "{version}");
         assert_eq!((worker.role.as_str(), worker.state.as_str()), ("worker", "ready"), "{version}");
-        assert_eq!(worker.availability, "active", "{version}");
+        assert_eq!(worker.availability, Availability::Active, "{version}");
         assert_eq!(worker.labels.get("skep.node").map(String::as_str), Some("n2"), "{version}");
         assert_eq!(
             (worker.architecture.as_str(), worker.addr.as_str()),

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
+use skep_agent::backup::folders::is_of_the_host;
 use skep_base::words::list;
-use skep_docker::{Member, Service, Spec, SwarmSnapshot};
+use skep_docker::{Member, NODE_LABEL, Service, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::NODE_LABEL;
-use skep_plan::cluster::local_files::is_of_the_host;
+use skep_plan::cluster::local_files::{local_volumes, moves_between, written_paths};
 use skep_plan::rules::or_ok;
-use skep_stack::local_files::{advice, local_volumes, moves_between, written_paths};
+use skep_stack::local_files::advice;
 use skep_stack::share_users::{TwoUsers, two_users};
 
 use crate::{Check, CheckInput, Family, Finding};

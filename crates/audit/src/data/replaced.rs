@@ -1,7 +1,7 @@
 //! Whether containers see the current version of the files that they bind.
 
+use skep_agent::backup::folders::is_of_the_host;
 use skep_agent::facts::inspection::nfs::kept::Kept;
-use skep_plan::cluster::local_files::is_of_the_host;
 use skep_plan::rules::nfs::containers::restart;
 
 use crate::{Check, Family, Finding};

@@ -19,7 +19,7 @@ pub(crate) const FIREWALL: Check = Check {
         the check `strangers` takes its place.",
     examine: |case| {
         let port = data_path::port(case.view);
-        case.each(|subject| case.inventory().firewall().is_none().then(|| judge(subject, port)))
+        case.each(|subject| case.inventory().firewall.is_none().then(|| judge(subject, port)))
     },
 };
 

@@ -1,6 +1,7 @@
 //! Each node's membership in the swarm, and members that the inventory does not have.
 
 use skep_agent::facts::SwarmNode;
+use skep_docker::{Availability, MemberState};
 use skep_inventory::model::Node;
 use skep_plan::cluster::health::Health;
 use skep_plan::cluster::membership::{Membership, NodeStanding};
@@ -46,11 +47,11 @@ fn member(node: &Node, health: &Health, membership: &Membership) -> Finding {
     };
     let (id, role, availability) = (&member.node_id, member.role, &member.availability);
     let finding = match health.node_finding(node, membership) {
-        Some(finding) if member.state == "ready" && role != node.role => {
+        Some(finding) if member.state == MemberState::Ready && role != node.role => {
             of_node(finding, name, Severity::Warning)
         }
         Some(finding) => of_node(finding, name, Severity::Error),
-        None if availability == "active" => Finding::ok(format!("a {role} of the swarm, ready")),
+        None if *availability == Availability::Active => Finding::ok(format!("a {role} of the swarm, ready")),
         None => Finding::note(format!("a {role} of the swarm, but on {availability}: it gets no tasks"))
             .remedy(format!(
                 "to give it tasks again, run `docker node update --availability active {id}` on a manager"

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use skep_agent::facts::engine::Engine;
 use skep_agent::facts::inspection::network::{Network, Route};
 use skep_agent::facts::{SwarmNode, SwarmState};
+use skep_docker::{Availability, MemberRole, Reachability};
 use skep_inventory::model::Role::{self, Manager, Worker};
 use skep_world::{World, down, interface, lead, outside, record};
 
@@ -208,18 +209,18 @@ fn the_place_of_each_node() {
         (with(|nodes| nodes[3] = down(nodes[3].clone())), "error n4: is down, not ready"),
         (with(|nodes| nodes[3] = down(nodes[3].clone())).off("n4"), "error n4: is down, not ready"),
         (
-            with(|nodes| nodes[1].reachability = Some("unreachable".into())),
+            with(|nodes| nodes[1].reachability = Some(Reachability::Unreachable)),
             "error n2: the other managers see n2 as unreachable",
         ),
         (
             with(|nodes| {
-                nodes[1].role = "worker".into();
+                nodes[1].role = MemberRole::Worker;
                 nodes[1].reachability = None;
             }),
             "warning n2: is a worker, not a manager",
         ),
         (
-            with(|nodes| nodes[3].availability = "drain".into()),
+            with(|nodes| nodes[3].availability = Availability::Drain),
             "note n4: a worker of the swarm, but on drain: it gets no tasks",
         ),
         (state(SwarmState::Pending, ""), "warning n4: still joining"),

@@ -22,7 +22,7 @@ use skep_volumes::Catalog;
 use skep_volumes::sources::Sources;
 
 pub use repository::{counted, held_snapshots, listed_files, stored_states, write_part};
-pub use repository::{listed_snapshots, stored_state, stored_swarm};
+pub use repository::{listed_snapshots, stored_swarm};
 
 use super::Executor;
 use super::project::Compose;

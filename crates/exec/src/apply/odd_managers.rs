@@ -42,7 +42,7 @@ impl Executor<'_> {
             // If its engine cannot be asked, its own step says why.
             let Ok(engine) = self.swarm.engine(partner).await else { continue };
             let Ok(local) = engine.local().await else { continue };
-            if let Err(fault) = self.swarm.may_be_promoted(partner, &local.addr).await {
+            if let Err(fault) = self.swarm.may_be_promoted(partner, &local.node_addr).await {
                 let cause = format!("is a worker for now, because {partner} {}", fault.cause);
                 return Some(Fault { what: step.node.to_string(), cause, ..fault });
             }

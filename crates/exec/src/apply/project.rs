@@ -2,7 +2,7 @@
 
 mod change;
 mod files;
-pub(crate) mod folder;
+pub mod folder;
 mod logs;
 pub(crate) mod read;
 mod steps;
@@ -21,7 +21,6 @@ use skep_docker::Container;
 use skep_engine::{Api, Error, SOCKET};
 use skep_gate::project::Heirs;
 use skep_stack::compose::Document;
-use skep_stack::project::Remembers;
 use skep_stack::project::folder_file::{FolderFile, with_anonymous};
 
 pub use self::change::{IfItFails, ProjectExecutor};
@@ -131,7 +130,7 @@ impl<'a> Compose<'a> {
     }
 
     async fn ask(&self, request: &Request) -> Result<(), Fault> {
-        crate::project::ask(self.session, request).await
+        folder::ask(self.session, request).await
     }
 
     /// Sends a request about the user's files in its folder.

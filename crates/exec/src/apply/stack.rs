@@ -30,7 +30,7 @@ pub use deploy::Deploy;
 pub use images::{Resolve, image, images, platform, to_resolve};
 pub use job_logs::StoredLine;
 pub use logs::{Line, LogRange, Logs, logs};
-pub use remove::{clean, clean_as_planned};
+pub use remove::clean_as_planned;
 
 pub use versions::{Contents, versions};
 pub use wait::Waiting;

@@ -2,7 +2,7 @@
 //!
 //! Other modules only see that a request ended with `Gone`, and wait for [`HostSession::back`].
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -22,7 +22,7 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15);
 
 /// How long an agent without work may take to answer.
-const PROBE: Duration = Duration::from_secs(15);
+pub(super) const PROBE: Duration = Duration::from_secs(15);
 
 /// Logs in to the host again.
 pub type LogIn = Arc<dyn Fn() -> BoxFuture<'static, Result<Box<dyn Remote>, Refusal>> + Send + Sync>;
@@ -103,7 +103,7 @@ impl HostSession {
 
     fn keep_with(&self, keep: Keeper) {
         // The task's own handle has no keeper, so the task does not keep itself alive.
-        let session = Self { shared: Arc::clone(&self.shared), keeper: Mutex::default() };
+        let session = Self::of(Arc::clone(&self.shared));
         let kept = tokio::spawn(keep_up(session, keep));
         if let Some(before) = locked(&self.keeper).replace(kept) {
             before.abort();
@@ -192,24 +192,10 @@ impl HostSession {
             other => Err(self.unexpected(other)),
         }
     }
-
-    /// Ends the run on this host: releases the lock and removes what was kept for a reconnection.
-    pub async fn finish(&self) {
-        self.stop_keeping();
-        // Ends the session even if the agent does not answer: the lock ends with the agent.
-        let _ = timeout(PROBE, self.request(Body::Unlock, |_| ())).await;
-        self.close().await;
-    }
 }
 
 /// Identifies one of the connections that a session has had.
 pub struct Mark(Arc<Link>);
-
-impl Drop for HostSession {
-    fn drop(&mut self) {
-        self.stop_keeping();
-    }
-}
 
 async fn keep_up(session: HostSession, keep: Keeper) {
     let shared = &session.shared;

@@ -1,5 +1,6 @@
 //! The run lock of a host, from the controller's side: takes it, waits for it, and explains why it is not available.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use skep_agent::host::Fault;
@@ -43,7 +44,11 @@ impl HostSession {
         loop {
             let ask = Body::Lock { owner: owner.clone(), claim };
             match self.request(ask, |_| ()).await? {
-                Answer::Locked => return Ok(locked),
+                Answer::Locked => {
+                    // After a lost connection, the lock stays that of the handle which has taken it first.
+                    self.has_lock.fetch_or(claim != Claim::Again, Ordering::Relaxed);
+                    return Ok(locked);
+                }
                 Answer::LockHeld(other) if other.finishing => {
                     if locked == Locked::AtOnce {
                         on_wait(waiting(&other, claim));

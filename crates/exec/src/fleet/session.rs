@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -67,6 +67,8 @@ pub struct Survey {
 pub struct HostSession {
     pub(super) shared: Arc<SessionState>,
     pub(super) keeper: Mutex<Option<JoinHandle<()>>>,
+    /// Whether this handle has taken the run lock, and has to release it.
+    pub(super) has_lock: AtomicBool,
 }
 
 /// What a session shares with the task that keeps it up.
@@ -116,7 +118,11 @@ impl HostSession {
             password_fault: OnceLock::new(),
             first_contact: OnceLock::new(),
         };
-        Ok(Self { shared: Arc::new(shared), keeper: Mutex::default() })
+        Ok(Self::of(Arc::new(shared)))
+    }
+
+    pub(super) fn of(shared: Arc<SessionState>) -> Self {
+        Self { shared, keeper: Mutex::default(), has_lock: false.into() }
     }
 
     /// The name of the node.

@@ -1,16 +1,22 @@
 //! Runs scripts on a host whose output is data, and sends files to it. Neither needs the running agent.
 
+use std::io;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+use skep_agent::call::Call;
 use skep_agent::host::{Fault, hex};
 use skep_agent::project::{PIECE, PIECES_AHEAD};
+use skep_engine::Stream;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::failure::Bootstrap;
 use super::remote::{Channel, Exit, Output, Status};
 use super::script::Program;
 use super::session::HostSession;
-use crate::project::AgentStarter;
+
+/// Starts the agent of one node with these words. It ends together with its stream.
+pub type AgentStarter = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
 
 impl HostSession {
     /// Runs a shell script with the agent's rights, and returns its output. The script gets no input.
@@ -36,6 +42,13 @@ impl HostSession {
         self.success(self.end(exit).await?).map(|()| printed)
     }
 
+    /// Lets another agent answer a request. Fails if it gives no answer at all.
+    pub async fn call<C: Call>(&self, call: &C) -> Result<C::Answer, Fault> {
+        let printed = self.output_of_agent(C::COMMAND, &serde_json::json!(call).to_string()).await?;
+        // The error of the parser could repeat a secret.
+        serde_json::from_str(&printed).map_err(|_| Fault::new(self.node(), "its answer is not complete"))
+    }
+
     /// The agent's answer to a question of [`skep_agent::server::ask`]. None for "no", and if it is not known.
     pub async fn ask_agent(&self, question: &str, input: &str) -> Option<String> {
         let printed = self.output_of_agent(question, input).await.ok()?;
@@ -59,7 +72,7 @@ impl HostSession {
             while tokio::io::copy_buf(&mut (&mut output).take(PIECE), &mut sink.input).await? == PIECE {
                 listens = listens && source.input.write_all(&[0]).await.is_ok();
             }
-            std::io::Result::Ok(())
+            io::Result::Ok(())
         };
         let copied = copy.await;
 
@@ -82,13 +95,14 @@ impl HostSession {
         Ok(channel)
     }
 
-    pub(crate) fn agent_starter(&self) -> AgentStarter {
+    /// Starts further agents on this host.
+    pub fn agent_starter(&self) -> AgentStarter {
         let shared = Arc::clone(&self.shared);
         Arc::new(move |words| {
             let link = shared.link();
             Box::pin(async move {
                 let started = link.launcher.start(Program::Agent(&words), &mut |_, _| ()).await;
-                let channel = started.map_err(|error| std::io::Error::other(error.to_string()))?;
+                let channel = started.map_err(|error| io::Error::other(error.to_string()))?;
                 Ok(Box::new(tokio::io::join(channel.output, channel.input)) as _)
             })
         })

@@ -10,7 +10,7 @@ use skep_stack::compose::{self, Document, Note, ProjectHealth, ProjectService, V
 use skep_stack::health::Condition;
 use skep_stack::plan::{ServiceAction, StackPlan, advice};
 use skep_stack::project::folder_file::FolderFile;
-use skep_stack::project::{REVISION, Remembers, images, parts, revisions};
+use skep_stack::project::{REVISION, images, parts, revisions};
 use skep_stack::sync::local::LocalFiles;
 use skep_stack::sync::{FilePlan, Ruling, Sides, Winners};
 
@@ -61,7 +61,7 @@ impl<'a> Deployment<'a> {
         revisions::revise(&files, &mut self.wanted, on_node.last.as_ref());
         self.wanted.label_versions();
         if let Some(earlier) = on_node.earlier() {
-            self.wanted.memory_mut().stopped.clone_from(&earlier.memory().stopped);
+            self.wanted.memory.stopped.clone_from(&earlier.memory.stopped);
         }
         let outdated = self.outdated();
         let mut change = ProjectChange::new(self.wanted.name(), self.node, Work::Remove);
@@ -84,9 +84,8 @@ impl<'a> Deployment<'a> {
         let removed = self.add_orphans(&mut change, &mut adopted);
         self.wanted.adopt(&adopted);
 
-        let finished = on_node.last.iter().flat_map(|last| &last.memory().finished);
-        self.wanted.memory_mut().finished =
-            finished.filter(|key| !outdated.contains_key(*key)).cloned().collect();
+        let finished = on_node.last.iter().flat_map(|last| &last.memory.finished);
+        self.wanted.memory.finished = finished.filter(|key| !outdated.contains_key(*key)).cloned().collect();
 
         let mut unwell = Note::of(&self.wanted).judge(self.node, &on_node.states);
         unwell.retain(|one| !one.health.is_well() && !outdated.contains_key(&one.key));
@@ -109,7 +108,7 @@ impl<'a> Deployment<'a> {
             Vec::from_iter(wanted.services().filter(|service| is_meant(*service)).map(|it| it.key.to_owned()))
         };
         let is_made = |service: ProjectService<'_>| made.iter().any(|key| key == service.key);
-        let may_run = |service: ProjectService<'_>| !wanted.memory().stopped.contains(service.key);
+        let may_run = |service: ProjectService<'_>| !wanted.memory.stopped.contains(service.key);
         let is_changed = |service: ProjectService<'_>| is_made(service) || self.is_unproven(service);
         let condition = |key: &str| unwell.iter().find(|one| one.key == key).map(|one| one.health.condition);
         let new =
@@ -117,7 +116,7 @@ impl<'a> Deployment<'a> {
         let exists = |name: &String| on_node.storage.contains(name);
         let heirs = on_node.earlier().map(|earlier| heirs::of(&new, wanted, earlier, &removed, exists));
         let mut wanted = wanted.clone();
-        wanted.memory_mut().anonymous = heirs.clone().unwrap_or_default();
+        wanted.memory.anonymous = heirs.clone().unwrap_or_default();
         Rollout {
             wanted,
             last: if self.data.is_none() { on_node.last.clone() } else { None },

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use skep_stack::compose::{Document, ProjectService};
-use skep_stack::project::{Remembers, parts};
+use skep_stack::project::parts;
 
 /// The anonymous volumes that new containers get, by service and by path in the container.
 pub type Heirs = BTreeMap<String, BTreeMap<String, String>>;
@@ -25,7 +25,7 @@ pub(super) fn of(
             _ => service.key,
         };
         let known = [(wanted, service.key), (earlier, service.key), (earlier, former_key)];
-        let volumes = known.into_iter().find_map(|(version, key)| version.memory().anonymous.get(key));
+        let volumes = known.into_iter().find_map(|(version, key)| version.memory.anonymous.get(key));
         let mut volumes = volumes.cloned().unwrap_or_default();
         volumes.retain(|target, name| exists(name) && !parts::mounts_at(service, target));
         if !volumes.is_empty() {

@@ -9,7 +9,7 @@ use skep_stack::compose::{Document, ProjectService};
 use skep_stack::image::Image;
 use skep_stack::image_needs::{Need, Needs};
 use skep_stack::plan::{ImageSource, Images, Resolved};
-use skep_stack::project::{Remembers, images};
+use skep_stack::project::images;
 use skep_stack::pushed;
 
 use super::{OnNode, ProjectChange};
@@ -120,7 +120,7 @@ impl ProjectChange {
             };
             (service.image().to_owned(), need)
         };
-        let made = rollout.made.iter().filter(|key| !rollout.wanted.memory().image_ids.contains_key(*key));
+        let made = rollout.made.iter().filter(|key| !rollout.wanted.memory.image_ids.contains_key(*key));
         let made = made.filter_map(|key| rollout.wanted.service(key));
         made.filter(|service| !images::has_build(*service)).map(need).collect()
     }

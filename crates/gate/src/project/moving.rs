@@ -11,7 +11,7 @@ use skep_docker::{SwarmSnapshot, is_anonymous};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_stack::compose::{Document, ProjectService};
 use skep_stack::pins;
-use skep_stack::project::{Remembers, images, parts};
+use skep_stack::project::{images, parts};
 
 use super::{OnNode, layout};
 
@@ -150,7 +150,7 @@ impl Route<'_> {
         let storage = self.wanted.services().flat_map(ProjectService::storage).map(|one| one.name);
         let contexts =
             self.wanted.services().flat_map(parts::contexts).map(|path| path.display().to_string());
-        let of_services = self.old.last.iter().flat_map(|last| last.memory().anonymous.values());
+        let of_services = self.old.last.iter().flat_map(|last| last.memory.anonymous.values());
         let mut names = BTreeSet::from_iter(
             storage.chain(contexts).chain(of_services.flat_map(|own| own.values().cloned())),
         );

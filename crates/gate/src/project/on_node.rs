@@ -9,7 +9,7 @@ use skep_agent::sync::folder::FolderState;
 use skep_docker::{Container, Network};
 use skep_stack::compose::{Document, Note, ProjectService};
 use skep_stack::image_store::Stored;
-use skep_stack::project::{Remembers, images, parts};
+use skep_stack::project::{images, parts};
 
 use super::SET_ASIDE;
 
@@ -58,12 +58,12 @@ impl OnNode {
         // An older skep has not noted which services have finished.
         if last.home().is_none() {
             let ended = last.services().filter(|service| parts::must_end(*service));
-            last.memory_mut().finished = ended.map(|service| service.key.to_owned()).collect();
+            last.memory.finished = ended.map(|service| service.key.to_owned()).collect();
         }
         if !self.is_unfinished {
             last.remember(&self.containers);
         }
-        last.memory_mut().image_ids.retain(|_, id| self.images.iter().any(|image| image.id == *id));
+        last.memory.image_ids.retain(|_, id| self.images.iter().any(|image| image.id == *id));
         images::follow_containers(&mut last, &self.images);
         self.last = Some(last);
     }

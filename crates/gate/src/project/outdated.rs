@@ -6,7 +6,7 @@ use skep_docker::Container;
 use skep_stack::compare::Change;
 use skep_stack::compose::{Note, ProjectService};
 use skep_stack::health::Condition;
-use skep_stack::project::{Remembers, images};
+use skep_stack::project::images;
 
 use super::{Deployment, NewerImages, next_follower};
 
@@ -36,7 +36,7 @@ impl Deployment<'_> {
     /// Whether its containers are from a deployment that has not come to its end.
     pub(super) fn is_unproven(&self, service: ProjectService<'_>) -> bool {
         let Some(last) = &self.on_node.last else { return false };
-        let image = last.memory().image_ids.get(service.key);
+        let image = last.memory.image_ids.get(service.key);
         let is_proven = |one: &Container| {
             last.service(service.key).is_some_and(|last| last.describes(one))
                 && image.is_none_or(|id| id == one.image_id())
@@ -84,7 +84,7 @@ impl Deployment<'_> {
             return Some(reason("the container whose network it uses has restarted"));
         }
         let is_chosen =
-            self.newer == NewerImages::Take || self.wanted.memory().image_ids.contains_key(service.key);
+            self.newer == NewerImages::Take || self.wanted.memory.image_ids.contains_key(service.key);
         if is_chosen { Some(vec![self.other_image(service)?]) } else { None }
     }
 

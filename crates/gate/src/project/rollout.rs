@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use skep_base::words::{count, small_size};
 use skep_stack::compare::Change;
 use skep_stack::compose::{Document, ProjectService};
-use skep_stack::project::{REVISION, Remembers, parts};
+use skep_stack::project::{REVISION, parts};
 use skep_stack::replaces::Replaced;
 use skep_stack::sync::local::LocalFiles;
 use skep_stack::sync::{FilePlan, some_of};

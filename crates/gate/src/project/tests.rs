@@ -163,7 +163,7 @@ fn a_renamed_project_is_warned_of_its_empty_volume() {
 #[test]
 fn a_renamed_project_is_warned_of_its_empty_folder() {
     let mut wanted = document(&FILE.replace("/srv/vpn", "/srv/compose/home/data"));
-    wanted.memory_mut().compose_file = Some("/srv/compose/home/compose.yaml".into());
+    wanted.memory.compose_file = Some("/srv/compose/home/compose.yaml".into());
     let old = document(&FILE.replace("/srv/vpn", "/srv/compose/old/data"));
     let mut old = container(old.service("vpn").unwrap());
     old["Labels"]["com.docker.compose.project"] = "old".into();

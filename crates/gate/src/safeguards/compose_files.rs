@@ -1,11 +1,11 @@
 //! Safeguards and notes that need the compose files of a deployment: about data, writers and devices.
 
-use skep_docker::SwarmSnapshot;
+use skep_docker::{SwarmSnapshot, of_stack};
 use skep_inventory::model::Inventory;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::{Cause, DataRisk, Finding};
 use skep_plan::plan::layout::Layout;
-use skep_stack::placement::eligible;
-use skep_stack::plan::{ServiceChange, of_stack};
+use skep_stack::plan::ServiceChange;
 use skep_stack::writers::Writers;
 use skep_stack::{devices, disks, pins, share_users};
 use skep_volumes::sources::Sources;

@@ -8,13 +8,13 @@ use std::path::Path;
 
 use skep_agent::backup::folders::{is_folder, rule_for};
 use skep_base::words::{list, typed_word};
-use skep_docker::{Member, Spec};
+use skep_docker::{Member, NODE_LABEL, Spec};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::{Finding, NODE_LABEL};
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::plan::task_effect::Absence;
 use skep_stack::local_files::used_on;
 use skep_stack::pins::{self, Pin};
-use skep_stack::placement::eligible;
 use skep_stack::plan::advice;
 
 use crate::forecast::{Cause, Disruption, Forecast, names};

@@ -3,7 +3,7 @@
 //! It only warns, because `skep up` may deploy such a service without its bind after the plan of hosts.
 
 use skep_base::words::list;
-use skep_stack::placement::may_run_on;
+use skep_plan::cluster::placement::may_run_on;
 use skep_stack::plan::advice;
 
 use crate::forecast::{Forecast, Nodes, names};

@@ -10,7 +10,6 @@ use skep_stack::compose::{self, Note, ProjectService, Storage};
 use skep_stack::listeners::Listener;
 use skep_stack::pins;
 use skep_stack::plan::advice;
-use skep_stack::project::Remembers;
 use skep_stack::project::health::RESOLVED;
 use skep_stack::project::parts;
 use skep_stack::workloads::Workload;

@@ -11,8 +11,8 @@ use skep_plan::checks::partly_shared::{PartlyShared, help_with_mount, mounted_el
 use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::compose::{self, ProjectService, Storage};
 use skep_stack::plan::advice;
+use skep_stack::project::parts;
 use skep_stack::project::share_volumes::mount_of;
-use skep_stack::project::{Remembers, parts};
 use skep_stack::sync::findings::{Report, UP, some_of};
 use skep_volumes::ADD_BACKUP;
 

@@ -9,7 +9,7 @@ use skep_base::words::list;
 use skep_docker::Container;
 use skep_inventory::model::Stack;
 use skep_stack::plan::advice;
-use skep_stack::project::{Remembers, parts};
+use skep_stack::project::parts;
 
 use crate::Verdict;
 use crate::project::{ProjectChange, ProjectInput};

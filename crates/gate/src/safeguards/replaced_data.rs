@@ -3,8 +3,8 @@
 
 use skep_agent::backup::folders::{folder_name, is_folder};
 use skep_docker::{Mount, Spec};
+use skep_plan::cluster::local_files::data_of;
 use skep_plan::cluster::{DataRisk, Finding};
-use skep_stack::local_files::data_of;
 use skep_stack::pins;
 use skep_stack::plan::advice;
 

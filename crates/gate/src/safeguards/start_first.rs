@@ -1,7 +1,7 @@
 //! Safeguard: an update that starts its new task first has room for it.
 
 use skep_plan::cluster::Finding;
-use skep_stack::placement::may_start_on;
+use skep_plan::cluster::placement::may_start_on;
 use skep_stack::plan::advice;
 use skep_stack::room::{NoRoom, lacks_room, tasks_on};
 

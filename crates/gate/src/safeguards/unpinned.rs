@@ -2,9 +2,9 @@
 //! starts it elsewhere without its files, and no command of skep is there to prevent that.
 
 use skep_agent::backup::folders::is_folder;
-use skep_docker::Spec;
-use skep_plan::cluster::{DataRisk, Finding, NODE_LABEL};
-use skep_stack::local_files::moves_between;
+use skep_docker::{NODE_LABEL, Spec};
+use skep_plan::cluster::local_files::moves_between;
+use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::pins;
 
 use crate::forecast::names;

@@ -5,12 +5,12 @@ use skep_base::words::list;
 use skep_docker::Service;
 use skep_inventory::model::{NodeName, Share};
 use skep_plan::cluster::Cause;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::task_effect::{Absence, Interruption, TaskEffect};
 use skep_plan::plan::{Action, Step};
 use skep_stack::health::Condition;
-use skep_stack::placement::eligible;
 use skep_stack::plan::advice;
 use skep_stack::workloads::{self, Project, Workload};
 

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use skep_base::words::typed_word;
 use skep_docker::{Spec, SwarmSnapshot, TaskState};
+use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::compare::COMMIT;
-use skep_stack::placement::eligible;
 use skep_stack::plan::advice;
 use skep_stack::replaces;
 use skep_stack::slow_stop::risky_grace;

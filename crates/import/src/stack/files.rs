@@ -6,8 +6,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use skep_base::words::list;
-use skep_docker::{Config, ConfigKind, NAMESPACE, VERSION_OF, text};
-use skep_stack::plan::{advice, of_stack};
+use skep_docker::{Config, ConfigKind, NAMESPACE, VERSION_OF, of_stack, text};
+use skep_stack::plan::advice;
 
 use super::Writer;
 use super::secrets::has_secret;

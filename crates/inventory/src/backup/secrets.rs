@@ -97,7 +97,7 @@ pub(crate) fn credentials(path: &Path, target: &BackupTarget) -> Result<String, 
         ErrorKind::NotFound => UnreadSecret::Missing(fault("the file does not exist".to_owned())),
         _ => UnreadSecret::Wrong(fault(format!("cannot read it: {error}"))),
     })?;
-    let text = encoding::decode(bytes).map_err(|at| format!("it is not UTF-8 text (from byte {at} on)"));
+    let text = encoding::decode(bytes).map_err(|error| format!("it {error}"));
     let convert = if matches!(target, BackupTarget::S3(_)) { s3_login } else { private_key };
     text.and_then(|text| convert(&text)).map_err(|cause| UnreadSecret::Wrong(fault(cause)))
 }

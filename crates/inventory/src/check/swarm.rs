@@ -7,7 +7,7 @@ use skep_base::subnets::{Purpose, Taken};
 
 use super::Checker;
 use crate::located_value::Spot;
-use crate::model::{Authorities, Swarm};
+use crate::model::Swarm;
 
 const LARGEST_SUBNET_SIZE: u8 = 29;
 
@@ -44,15 +44,6 @@ impl<'f> Checker<'f> {
             task_history: swarm.task_history,
             keep_images: swarm.keep_images,
             one_writer: swarm.one_writer,
-            projects: self.projects(),
-            accepted: self.file.accept.iter().map(|id| id.trim().to_lowercase()).collect(),
-            floating: self.floating(),
-            firewall: self.firewall(),
-            hardware: self.hardware(),
-            authorities: Authorities {
-                file: self.file.ca.as_ref().map(|file| self.local_path(file)),
-                pem: String::new(),
-            },
         }
     }
 

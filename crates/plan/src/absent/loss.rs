@@ -10,9 +10,6 @@ use skep_inventory::model::{Inventory, NodeName};
 use crate::cluster::{Finding, NextCommand};
 use crate::old_machines::Machine;
 
-/// The command that ends a loss.
-pub const COMMAND: &str = "node lost";
-
 /// A loss that is not finished. It has no nodes if there is none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
@@ -112,7 +109,7 @@ impl Loss {
             return Some(Finding::error(message).then_run(next));
         }
         let message = format!("the work of {} has not yet gone to the other nodes", list(&self.nodes));
-        let next = NextCommand::Finish(format!("{COMMAND} {}", self.words.join(" ")));
+        let next = NextCommand::Finish(format!("node lost {}", self.words.join(" ")));
         (!self.nodes.is_empty()).then(|| Finding::error(message).then_run(next))
     }
 }

@@ -10,7 +10,7 @@ use crate::cluster::{ClusterView, Finding, Host};
 /// Whether this is a floating address, or that of a node.
 pub(crate) fn is_in_swarm(view: &ClusterView<'_>, server: IpAddr) -> bool {
     let mut interfaces = view.hosts.values().flat_map(|host| &host.facts.network);
-    view.inventory.floating().iter().any(|floating| server == floating.address)
+    view.inventory.floating.iter().any(|floating| server == floating.address)
         || view.inventory.nodes.iter().any(|node| node.address.parse() == Ok(server))
         || interfaces.any(|interface| interface.has(server))
 }

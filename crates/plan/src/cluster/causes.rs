@@ -7,6 +7,7 @@ use skep_agent::facts::engine::failure::{Damaged, Failure};
 use skep_agent::host::failing::Failing;
 use skep_agent::marks::ENGINE_RESTARTED;
 use skep_base::words::{list, typed_word};
+use skep_docker::MemberState;
 use skep_inventory::model::{Node, NodeName, Role};
 
 use crate::cluster::membership::{Membership, NodeStanding, is_manager};
@@ -32,7 +33,7 @@ impl Membership {
             };
             // An engine ends or hangs if its disk fails. Its own words would lead to a restart.
             let is_out = host.engine().is_none()
-                || self.named(&node.name).is_some_and(|it| it.state == "down")
+                || self.named(&node.name).is_some_and(|it| it.state == MemberState::Down)
                 || matches!(self.standing(&node.name), NodeStanding::Error { .. });
             let failing =
                 failing::of(host).filter(|it| is_ours && is_out && !matches!(it, Failing::Errors(_)));
@@ -50,7 +51,7 @@ impl Membership {
     pub(crate) fn is_stranded(&self, host: &Host) -> bool {
         let known = &host.facts.swarm_files.managers;
         let record = OnDisk::read(host).and_then(|files| self.by_id(&files.node_id));
-        record.is_some_and(|record| record.state == "down" && !is_manager(record))
+        record.is_some_and(|record| record.state == MemberState::Down && !is_manager(record))
             && !known.is_empty()
             && !known.keys().any(|id| self.by_id(id).is_some_and(is_manager))
     }

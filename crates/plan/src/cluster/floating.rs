@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use skep_base::words::list;
+use skep_docker::{Availability, MemberState};
 use skep_inventory::floating::Floating;
 use skep_inventory::model::NodeName;
 
@@ -11,7 +12,7 @@ use super::{ClusterView, Finding};
 
 /// Each address with the port of its service. `skep serve` has no inventory, so the nodes' own lists count too.
 pub fn sockets(view: &ClusterView<'_>) -> BTreeSet<SocketAddrV4> {
-    let wanted: BTreeSet<_> = view.inventory.floating().iter().map(Floating::socket).collect();
+    let wanted: BTreeSet<_> = view.inventory.floating.iter().map(Floating::socket).collect();
     let offered = view.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
     if wanted.is_empty() { offered.copied().collect() } else { wanted }
 }
@@ -74,9 +75,9 @@ fn finding(
             help,
         ));
     }
-    let wanted = view.inventory.floating().iter().find(|floating| floating.address == address);
+    let wanted = view.inventory.floating.iter().find(|floating| floating.address == address);
     let may_hold_unseen = |name: &NodeName| {
-        let is_off = view.membership().named(name).is_none_or(|record| record.state == "down");
+        let is_off = view.membership().named(name).is_none_or(|record| record.state == MemberState::Down);
         !view.hosts.contains_key(name) && !is_off && wanted.is_none_or(|floating| floating.on.contains(name))
     };
     if !carriers.is_empty()
@@ -113,7 +114,9 @@ fn finding(
 /// Whether none of its nodes runs tasks.
 fn is_drained(view: &ClusterView<'_>, floating: &Floating) -> bool {
     let runs_tasks = |name: &NodeName| {
-        view.membership().named(name).is_some_and(|it| it.availability != "drain" && it.state != "down")
+        view.membership()
+            .named(name)
+            .is_some_and(|it| it.availability != Availability::Drain && it.state != MemberState::Down)
     };
     view.manager().is_some() && !floating.on.iter().any(runs_tasks)
 }

@@ -6,6 +6,7 @@ use skep_agent::backup::standby::Pace;
 use skep_agent::backup::volume::SHARE;
 use skep_agent::backup::{Entry, Installed, Snapshot, stand_in};
 use skep_base::words::{list, rough_time};
+use skep_docker::MemberState;
 use skep_inventory::model::NodeName;
 
 use super::{ClusterView, Finding, NextCommand};
@@ -42,7 +43,7 @@ pub fn without_copy(view: &ClusterView<'_>, node: &NodeName) -> Option<Finding> 
             let help = "check that it has its disk; then run `skep up`";
             Some(Finding::warning_of(node, message, help).cured_by(NextCommand::up("makes new backups")))
         }
-        None if view.membership().named(holder).is_some_and(|record| record.state == "down") => {
+        None if view.membership().named(holder).is_some_and(|record| record.state == MemberState::Down) => {
             let may_stand_in = |peer: &Peer| {
                 peer.takes_backups()
                     && peer.name != node.0

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use skep_agent::facts::SwarmNode;
 use skep_base::words::{count, needed};
+use skep_docker::{Availability, MemberState, Reachability};
 use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
 use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, role};
@@ -72,15 +73,15 @@ pub struct NodeHealth {
     /// Its role.
     pub role: Role,
     /// `active`, `pause` or `drain`.
-    pub availability: String,
+    pub availability: Availability,
     /// `ready`, `down`, `unknown` or `disconnected`.
-    pub state: String,
+    pub state: MemberState,
     /// Its IP address as the managers see it.
     pub addr: String,
     /// Whether it is the leader.
     pub leader: bool,
     /// `reachable`, `unreachable` or `unknown`. None for workers.
-    pub reachability: Option<String>,
+    pub reachability: Option<Reachability>,
     /// Node labels.
     pub labels: BTreeMap<String, String>,
     /// Engine version.
@@ -101,8 +102,8 @@ pub struct Missing {
 impl NodeHealth {
     /// Whether it is ready, and as a manager takes part in the raft store.
     pub fn is_up(&self) -> bool {
-        self.state == "ready"
-            && (self.role == Role::Worker || self.reachability.as_deref() == Some("reachable"))
+        self.state == MemberState::Ready
+            && (self.role == Role::Worker || self.reachability == Some(Reachability::Reachable))
     }
 }
 
@@ -255,7 +256,7 @@ impl Health {
             None => {
                 (format!("is {}", missing_node(node, membership).why), remedy_like(name, &name.0, membership))
             }
-            Some(member) if member.state != "ready" => (
+            Some(member) if member.state != MemberState::Ready => (
                 match member.state.as_str() {
                     "unknown" => "is not ready: the leader has not heard from it yet".to_owned(),
                     state => format!("is {state}, not ready"),
@@ -279,7 +280,7 @@ impl Health {
                         .cured_by(NextCommand::up("changes its role")),
                 );
             }
-            Some(NodeHealth { reachability: Some(seen), .. }) if seen != "reachable" => {
+            Some(NodeHealth { reachability: Some(seen), .. }) if *seen != Reachability::Reachable => {
                 let help = format!("check that they and {name} reach each other on 2377/tcp");
                 return Some(Finding::of(name, format!("the other managers see {name} as {seen}"), help));
             }
@@ -304,11 +305,11 @@ fn node_health(name: Option<&NodeName>, record: &SwarmNode) -> NodeHealth {
         node_id: record.id.clone(),
         hostname: record.hostname.clone(),
         role: role(record),
-        availability: record.availability.clone(),
-        state: record.state.clone(),
+        availability: record.availability,
+        state: record.state,
         addr: record.addr.clone(),
         leader: record.leader,
-        reachability: record.reachability.clone(),
+        reachability: record.reachability,
         labels: record.labels.clone(),
         engine_version: record.engine_version.clone(),
         architecture: record.architecture.clone(),

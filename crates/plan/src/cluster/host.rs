@@ -6,6 +6,7 @@ use skep_agent::facts::engine::Running;
 use skep_agent::facts::{Engine, Facts};
 use skep_agent::host::Fault;
 use skep_agent::resource::{Key, Observed, boot, exports, file, own_unit, packages, unit};
+use skep_docker::MemberState;
 use skep_inventory::model::NodeName;
 
 use super::{is_labelled, labelled_name};
@@ -80,7 +81,10 @@ impl Host {
         let cluster = self.engine().and_then(|engine| engine.swarm.cluster.as_ref());
         let records = cluster.and_then(|cluster| cluster.nodes.as_deref().ok()).unwrap_or_default();
         let is_down = |name: &NodeName| {
-            records.iter().filter(|record| is_labelled(record, name)).all(|record| record.state == "down")
+            records
+                .iter()
+                .filter(|record| is_labelled(record, name))
+                .all(|record| record.state == MemberState::Down)
         };
         records.iter().filter_map(labelled_name).cloned().map(NodeName).filter(is_down).collect()
     }

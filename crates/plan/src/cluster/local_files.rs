@@ -4,7 +4,6 @@ use skep_agent::backup::folders::folder_name;
 use skep_docker::{Member, Mount, MountKind, Spec};
 
 use super::placement::may_run_on;
-pub use skep_agent::backup::folders::is_of_the_host;
 
 /// The nodes between which the tasks of a service may move. Empty if they cannot move: there is one node at most, or
 /// each node has its own task. Drained nodes do not count.

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use skep_agent::facts::SwarmNode;
 use skep_agent::facts::engine::Cluster;
 use skep_agent::facts::unmounted::Unmounted;
+use skep_docker::{Availability, MemberRole, MemberState, Reachability};
 use skep_inventory::model::{Inventory, NodeName, Role};
 use standing::{
     addresses, cut_off, has_other_root, hidden, is_made_of, managed, others, split, standing, without_leader,
@@ -410,20 +411,21 @@ pub fn role(node: &SwarmNode) -> Role {
 /// it lasts, only a new join helps. After a promotion, a node without a raft log would take part in decisions, and then
 /// engines panic.
 pub fn role_differs(node: &SwarmNode) -> bool {
-    (node.role == "manager") != is_manager(node)
+    (node.role == MemberRole::Manager) != is_manager(node)
 }
 
 /// The labels and the availability that a member keeps when it joins again. While skep drains a member, a label stores
 /// its availability.
-pub fn kept(node: &SwarmNode) -> (BTreeMap<String, String>, String) {
+pub fn kept(node: &SwarmNode) -> (BTreeMap<String, String>, Availability) {
     let mut labels = node.labels.clone();
-    let availability = labels.remove(AVAILABILITY_LABEL).unwrap_or_else(|| node.availability.clone());
+    let availability =
+        labels.remove(AVAILABILITY_LABEL).map_or(node.availability, |word| Availability::read(&word));
     (labels, availability)
 }
 
 /// Whether a manager answers, as the other managers see it.
 pub fn is_reachable(node: &SwarmNode) -> bool {
-    node.reachability.as_deref() == Some("reachable")
+    node.reachability == Some(Reachability::Reachable)
 }
 
 /// Whether a member votes, according to the records alone. Docker calls the old record of a manager reachable if the host has
@@ -442,7 +444,7 @@ pub(crate) fn turn_to_go(node: &SwarmNode) -> impl Ord + use<> {
 
 /// Whether a member works.
 pub fn is_ready(node: &SwarmNode) -> bool {
-    node.state == "ready"
+    node.state == MemberState::Ready
 }
 
 #[cfg(test)]

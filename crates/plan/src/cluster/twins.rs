@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use skep_agent::facts::{self, SwarmNode};
 use skep_base::words::list;
+use skep_docker::NODE_LABEL;
 use skep_inventory::model::{Node, NodeName};
 
 use crate::cluster::open_hosts::{self, FIRST_LOGIN};
-use crate::cluster::{ClusterView, Finding, Host, NODE_LABEL};
+use crate::cluster::{ClusterView, Finding, Host};
 
 /// An ID or a name that must be unique for each node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,12 +11,7 @@ use super::{ClusterView, Finding, Standing};
 /// A nightly backup may fail once, or find the node off once.
 const OLD: u64 = 2 * 86_400;
 
-/// Reports the worst of what is wrong with the backups of a node, at any target.
-pub fn failed(node: &NodeName, has: &Installed) -> Option<Finding> {
-    all_failed(node, has).into_iter().next()
-}
-
-/// All that is wrong with them, the worst first.
+/// All that is wrong with the backups of a node, at any target, the worst first.
 pub fn all_failed(node: &NodeName, has: &Installed) -> Vec<Finding> {
     with_causes(node, has).into_iter().map(|(_, finding)| finding).collect()
 }
@@ -251,7 +246,9 @@ mod tests {
 
     #[test]
     fn each_sort_of_failure_is_reported() {
-        let message = |change: fn(&mut State)| failed(&"n2".into(), &installed(change)).map(|it| it.message);
+        let message = |change: fn(&mut State)| {
+            all_failed(&"n2".into(), &installed(change)).into_iter().next().map(|it| it.message)
+        };
         let frozen = "the backup of web_db on n2 has failed: the freeze: it was ended after 600 s";
         assert_eq!(message(|_| ()).unwrap(), frozen);
         assert_eq!(message(|state| web_db(state).failure = None), None);

@@ -10,8 +10,6 @@ use skep_base::words::typed_word;
 
 use super::{ClusterView, Finding, NextCommand, labelled_name};
 
-pub use skep_agent::backup::folders::VOLUME_LABEL;
-
 /// What the label of a node says about its volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Place {
@@ -68,12 +66,7 @@ impl fmt::Display for Place {
     }
 }
 
-/// The labels of all members: the node's name in the inventory, the volume, and what the label says.
-pub fn places<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
-    labels(view).filter_map(|(node, key, place)| Some((node, key.strip_prefix(VOLUME_LABEL)?, place)))
-}
-
-/// The same, also for folders.
+/// The labels of all members: the node's name in the inventory, the volume or folder, and what the label says.
 pub fn all_places<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = (&'v str, String, Place)> {
     labels(view).filter_map(|(node, key, place)| Some((node, labelled_volume(key)?, place)))
 }

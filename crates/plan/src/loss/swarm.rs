@@ -1,6 +1,7 @@
 //! How the swarm goes on without lost nodes.
 
 use skep_agent::facts::SwarmNode;
+use skep_docker::MemberState;
 use skep_inventory::model::{NodeName, Role};
 
 use super::Reassignment;
@@ -103,9 +104,9 @@ pub fn still_counted(view: &ClusterView<'_>, lost: &[NodeName]) -> Vec<NodeName>
     let is_of_a_host =
         |record: &SwarmNode| membership.name_of(record).is_some_and(|node| view.hosts.contains_key(node));
     let counts = |node: &&NodeName| {
-        membership
-            .records()
-            .any(|record| is_labelled(record, node) && record.state != "down" && !is_of_a_host(record))
+        membership.records().any(|record| {
+            is_labelled(record, node) && record.state != MemberState::Down && !is_of_a_host(record)
+        })
     };
     lost.iter().filter(counts).cloned().collect()
 }
@@ -119,7 +120,7 @@ pub fn forget(view: &ClusterView<'_>, lost: &[NodeName]) -> Plan {
     let mut steps = Vec::new();
     for record in strangers(membership, roster)
         .filter(is_lost)
-        .filter(|record| record.state == "down" && !is_manager(record) && !role_differs(record))
+        .filter(|record| record.state == MemberState::Down && !is_manager(record) && !role_differs(record))
     {
         let name = labelled_name(record).cloned().unwrap_or_default();
         steps.push(Step::swarm(

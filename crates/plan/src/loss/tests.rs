@@ -1,7 +1,7 @@
 use std::path::Path;
 
 use skep_agent::host::failing::Failing;
-use skep_docker::SwarmSnapshot;
+use skep_docker::{Availability, SwarmSnapshot};
 use skep_inventory::Surroundings;
 use skep_inventory::model::{NodeName, Role};
 
@@ -95,7 +95,7 @@ fn the_successor_is_the_sound_node_with_the_fewest_drawbacks() {
     assert_eq!(successor(&world, None).as_deref(), Ok("n5"));
     world.facts_mut("n5").kernel.machine = "riscv64".to_owned();
     assert_eq!(successor(&world, None).as_deref(), Ok("n4"));
-    let mut world = know(world, "id-n4", |record| record.availability = "drain".to_owned());
+    let mut world = know(world, "id-n4", |record| record.availability = Availability::Drain);
     assert_eq!(successor(&world, None).as_deref(), Ok("n3"));
     world.facts_mut("n3").surroundings.hardware.failing = Some(Failing::HungEngine);
     assert_eq!(successor(&world, None).as_deref(), Ok("n2"));

@@ -13,12 +13,13 @@ use serde::{Deserialize, Serialize};
 use skep_agent::host::engine_data;
 use skep_agent::resource::{Change, Key, Resource, basics};
 use skep_base::words::list;
+use skep_docker::NODE_LABEL;
 use skep_inventory::model::{Node, NodeName};
 
 use super::draft::{Draft, keep_to_limit};
 use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::twins::{Duplicates, HOST_KEYS, Identity};
-use crate::cluster::{Choices, ClusterView, Finding, Host, NODE_LABEL, labelled_name};
+use crate::cluster::{Choices, ClusterView, Finding, Host, labelled_name};
 use crate::plan::{Action, PhaseName, Plan, Step, validate};
 
 /// Gives a host an identity of its own, or lets its engine start again. A repair that was interrupted can be done again.

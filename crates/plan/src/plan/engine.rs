@@ -371,7 +371,7 @@ fn engine_proxy(proxy: &Proxy, texts: &Texts<'_>) -> Resource {
 
 /// The certificates of `ca`, and a drop-in that changes with them: an engine reads them only once.
 fn authorities(inventory: &Inventory) -> [Resource; 2] {
-    let pem = &inventory.authorities().pem;
+    let pem = &inventory.authorities.pem;
     let note = format!(
         "# Written by skep. The engine restarts if `ca` changes: {:.16}\n",
         file::sha256(pem.as_bytes())

@@ -37,7 +37,7 @@ pub(super) fn wanted(
     host: &Host,
     members: &Members,
 ) -> Result<own_unit::Desired, Problem> {
-    let Some(firewall) = inventory.firewall() else { return Ok(absent()) };
+    let Some(firewall) = inventory.firewall.as_ref() else { return Ok(absent()) };
     if matches!(host.facts.kernel.options.get("NF_TABLES"), Some(Support::Missing | Support::ModuleMissing)) {
         let help = "boot a kernel that has it (Debian's and Armbian's current ones do), or remove `firewall`";
         return Err(Problem::new("its kernel lacks CONFIG_NF_TABLES, which `firewall` needs", help));
@@ -165,7 +165,7 @@ pub(super) fn admits_chosen(view: &ClusterView<'_>, members: &Members, change: &
 
 /// What the firewall leaves open.
 pub(super) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
-    if view.inventory.firewall().is_none() {
+    if view.inventory.firewall.is_none() {
         return Vec::new();
     }
     let open = view.seen().filter_map(|(node, host)| {
@@ -185,7 +185,7 @@ pub fn after_removal(view: &ClusterView<'_>, leaving: &[NodeName]) -> Phase<Vec<
     let steps = view.seen().filter_map(|(node, host)| {
         let desired = match leaving.contains(&node.name) {
             true => absent(),
-            false if view.inventory.firewall().is_none() || host.own_unit(NAME)?.files.is_empty() => {
+            false if view.inventory.firewall.is_none() || host.own_unit(NAME)?.files.is_empty() => {
                 return None;
             }
             false => wanted(view.inventory, node, host, &members).ok()?,
@@ -206,7 +206,7 @@ pub fn stopped(node: &NodeName, host: &Host) -> Option<Finding> {
 
 /// The nodes that do not have the firewall of the inventory now. None if there are none.
 pub fn outdated(view: &ClusterView<'_>) -> Option<Finding> {
-    view.inventory.firewall()?;
+    view.inventory.firewall.as_ref()?;
     let members = Members::of(view, &[]);
     // Some boards have a new hardware address after each boot. The others still hear them by their IP address.
     let lasting = |files: &BTreeMap<PathBuf, String>| {

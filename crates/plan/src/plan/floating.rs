@@ -44,7 +44,7 @@ fn check(is_users: bool) -> String {
 
 /// The addresses that a node may hold.
 pub fn of_node<'i>(inventory: &'i Inventory, node: &NodeName) -> impl Iterator<Item = &'i Floating> {
-    inventory.floating().iter().filter(move |floating| floating.on.contains(node))
+    inventory.floating.iter().filter(move |floating| floating.on.contains(node))
 }
 
 /// Where the inventory has an address: `inventory.yml:12:14`.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use skep_agent::facts::SwarmNode;
 use skep_agent::resource::Change;
+use skep_docker::Availability;
 use skep_inventory::model::{NodeName, Role};
 
 use super::draft::Draft;
@@ -110,7 +111,7 @@ pub(super) fn while_drained(node: &NodeName, mut steps: Vec<Step>, membership: &
     if matches!(membership.standing(node), NodeStanding::Member { .. }) {
         steps.insert(0, Step::swarm(node, SwarmAction::Drain { node_id: record.id.clone() }));
     }
-    if record.labels.contains_key(AVAILABILITY_LABEL) || record.availability != "drain" {
+    if record.labels.contains_key(AVAILABILITY_LABEL) || record.availability != Availability::Drain {
         steps.push(Step::swarm(node, SwarmAction::Undrain { node_id: record.id.clone() }));
     }
     steps
@@ -118,7 +119,7 @@ pub(super) fn while_drained(node: &NodeName, mut steps: Vec<Step>, membership: &
 
 /// Whether a node is a member, and other members can take its tasks.
 fn can_give_away_tasks(node: &NodeName, membership: &Membership) -> bool {
-    let takes_tasks = |record: &SwarmNode| is_ready(record) && record.availability == "active";
+    let takes_tasks = |record: &SwarmNode| is_ready(record) && record.availability == Availability::Active;
     let others = membership.records();
     let mut others = others.filter(|record| membership.name_of(record) != Some(node));
     matches!(membership.standing(node), NodeStanding::Member { ready: true, .. }) && others.any(takes_tasks)

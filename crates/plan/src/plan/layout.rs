@@ -51,14 +51,13 @@ impl Layout {
             on: it.on.clone(),
         };
         let disks = inventory
-            .swarm
             .hardware
             .iter()
             .flat_map(|(node, has)| has.disks.keys().map(|at| (node.clone(), at.clone())));
         let mounts = inventory.shares.iter().filter_map(|share| Some(share.mount.as_ref()?.at.clone()));
         let rules = inventory.backup.as_ref().map(|backup| backup.volumes.iter());
         Self {
-            addresses: inventory.floating().iter().map(address).collect(),
+            addresses: inventory.floating.iter().map(address).collect(),
             disks: disks.collect(),
             failing: BTreeMap::new(),
             shared: mounts.chain(inventory.files.iter().map(|placed| placed.to.clone())).collect(),

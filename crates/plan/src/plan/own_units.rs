@@ -12,7 +12,7 @@ use crate::cluster::{ClusterView, Finding};
 
 /// What each run reads. A node may have the units of keys that the inventory has lost.
 pub(super) fn keys(inventory: &Inventory) -> impl Iterator<Item = Key> {
-    let is_used = inventory.firewall().is_some() || !inventory.floating().is_empty();
+    let is_used = inventory.firewall.is_some() || !inventory.floating.is_empty();
     let units = [firewall::NAME, skep_agent::facts::floating::NAME, projects::NAME]
         .map(|name| Key::OwnUnit(name.to_owned()));
     units.into_iter().chain(is_used.then(|| Key::File(floating::USERS_FILE.into())))
@@ -20,7 +20,7 @@ pub(super) fn keys(inventory: &Inventory) -> impl Iterator<Item = Key> {
 
 pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> impl Iterator<Item = &'static str> {
     let keepalived = floating::of_node(inventory, node).next().map(|_| "keepalived");
-    inventory.firewall().into_iter().flat_map(|_| ["nftables", "iproute2"]).chain(keepalived)
+    inventory.firewall.as_ref().into_iter().flat_map(|_| ["nftables", "iproute2"]).chain(keepalived)
 }
 
 /// Adds the steps. This comes after `--limit` was applied, because all members must admit a new node.

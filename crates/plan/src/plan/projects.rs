@@ -72,7 +72,7 @@ mod tests {
 
     fn world(release: &str, has_compose: bool) -> World {
         let mut world = World::new("home").manager("n1");
-        world.inventory.swarm.projects.insert("vpn".to_owned(), "n1".into());
+        world.inventory.projects.insert("vpn".to_owned(), "n1".into());
         let facts = &mut world.hosts.values_mut().next().unwrap().facts;
         facts.system.codename = release.to_owned();
         facts.surroundings.projects.has_compose = has_compose;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use skep_agent::facts::SwarmNode;
+use skep_docker::{Availability, MemberState};
 use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
 use crate::cluster::obstacle::why_unread;
@@ -76,7 +77,7 @@ pub fn start(view: &ClusterView<'_>) -> Plan {
     let off: Vec<NodeName> = names.filter(|name| !view.hosts.contains_key(*name)).cloned().collect();
     let mut plan = through_manager(view, |_, roster| {
         let is_off = |record: &SwarmNode| {
-            record.state == "down" && !view.hosts.keys().any(|name| is_labelled(record, name))
+            record.state == MemberState::Down && !view.hosts.keys().any(|name| is_labelled(record, name))
                 || off.iter().any(|name| is_labelled(record, name))
         };
         let resumes = |record: &&SwarmNode| record.labels.contains_key(AVAILABILITY_LABEL) && !is_off(record);
@@ -100,10 +101,11 @@ pub fn start(view: &ClusterView<'_>) -> Plan {
 /// The finding if skep has drained members that are ready. It also says whether no member takes tasks.
 pub fn not_started(view: &ClusterView<'_>) -> Option<(Finding, bool)> {
     let membership = view.membership();
-    let waiting =
-        membership.records().filter(|it| it.labels.contains_key(AVAILABILITY_LABEL) && it.state == "ready");
+    let waiting = membership
+        .records()
+        .filter(|it| it.labels.contains_key(AVAILABILITY_LABEL) && it.state == MemberState::Ready);
     let waiting = Vec::from_iter(waiting.filter_map(|record| membership.name_of(record).cloned()));
-    let is_whole = membership.records().all(|record| record.availability == "drain");
+    let is_whole = membership.records().all(|record| record.availability == Availability::Drain);
     let message = match is_whole {
         true => "the services have been stopped since `skep shutdown`".to_owned(),
         false => format!("skep has drained {}, and has not made it available again", join(&waiting)),
@@ -157,7 +159,7 @@ mod tests {
         assert_eq!(start(&world.view()), Plan::new(Vec::new()));
         let drained = ["n2", "n3"].into_iter().fold(world, |world, name| {
             know(world, &format!("id-{name}"), |record| {
-                record.availability = "drain".to_owned();
+                record.availability = Availability::Drain;
                 record.labels.insert(AVAILABILITY_LABEL.to_owned(), "active".to_owned());
             })
         });

@@ -1,7 +1,7 @@
 //! Hosts whose disks are full or cannot be written to.
 
 use skep_agent::facts::Storage;
-pub use skep_agent::host::failing::{LEAST, LEAST_FILES};
+use skep_agent::host::failing::{LEAST, LEAST_FILES};
 use skep_base::words::list;
 use skep_inventory::model::Node;
 

@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
+use skep_docker::Availability;
 use skep_inventory::model::Role;
 
 pub use action::SwarmAction;
@@ -66,6 +67,6 @@ pub enum SwarmReceipt {
         /// Its labels.
         labels: BTreeMap<String, String>,
         /// Its availability.
-        availability: String,
+        availability: Availability,
     },
 }

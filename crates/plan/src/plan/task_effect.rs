@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use skep_agent::backup::folders::label_key;
 use skep_agent::resource::Change;
+use skep_docker::Availability;
 use skep_inventory::model::Role;
 
 use super::backup::BackupAction;
@@ -139,10 +140,10 @@ impl SwarmAction {
             Rejoin { node_id, .. } => TaskEffect::Drains(node_id, Absence::Step),
             Leave { node_id, .. } | Remove { node_id, .. } => TaskEffect::Drains(node_id, Absence::ForGood),
             Forget { node_id, .. } => TaskEffect::Drains(node_id, Absence::Replaced),
-            SetAvailability { node_id, availability, .. } if availability == "drain" => {
+            SetAvailability { node_id, availability: Availability::Drain, .. } => {
                 TaskEffect::Drains(node_id, Absence::UntilActivated)
             }
-            SetAvailability { node_id, availability, .. } if availability == "active" => {
+            SetAvailability { node_id, availability: Availability::Active, .. } => {
                 TaskEffect::Activates(node_id)
             }
             SetAvailability { node_id, .. } | Undrain { node_id } => {

@@ -158,6 +158,7 @@ fn arranged(view: &ClusterView<'_>, changes: Vec<(bool, NodeName, VolumeAction)>
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use skep_docker::Availability;
     use skep_inventory::model::Role;
 
     use super::*;
@@ -226,7 +227,7 @@ mod tests {
     fn a_node_that_a_killed_run_left_drained_gets_its_tasks_back() {
         let id = world().member("n2", Role::Worker).id;
         let world = crate::world::know(world(), &id, |record| {
-            record.availability = "drain".to_owned();
+            record.availability = Availability::Drain;
             record.labels.insert(crate::cluster::AVAILABILITY_LABEL.to_owned(), "active".to_owned());
         });
         let old = BTreeMap::from([("n2".into(), BTreeMap::from([("data".to_owned(), OldVolume::Used)]))]);

@@ -29,7 +29,7 @@ pub(super) fn key() -> Key {
 
 /// The drop-in, which is empty in other homes. None if the host does not know its name servers now.
 pub(super) fn wanted(view: &ClusterView<'_>, host: &Host) -> Option<Resource> {
-    let floats = view.inventory.floating().iter().any(|floating| matches!(floating.probe, Probe::Dns(_)));
+    let floats = view.inventory.floating.iter().any(|floating| matches!(floating.probe, Probe::Dns(_)));
     let servers = Vec::from_iter(name_servers::of_host(host));
     if floats || servers.iter().any(|server| name_servers::is_in_swarm(view, *server)) {
         return Some(with_text(format!(

@@ -2,7 +2,7 @@
 //!
 //! Starting `ssh` for each host costs more than the login itself. So skep reads simple files itself: those that systems
 //! come with, and those that only set hosts, users, ports and keys. If the meaning of anything is uncertain, `ssh` is
-//! asked. If there is no `ssh`, skep reads all files as well as it can; only `Match` is an error.
+//! asked.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read};
@@ -36,8 +36,6 @@ pub(super) struct Files {
     /// The directory for `~`.
     home: Option<PathBuf>,
     uid: u32,
-    /// Whether `ssh` can be asked about what is not simple.
-    has_ssh: bool,
     parsed: OnceLock<Result<[Vec<Item>; 2], String>>,
 }
 
@@ -63,7 +61,7 @@ impl Files {
         let known = !usual || PROGRAMS.iter().any(|program| ssh == Path::new(program));
         // `ssh` uses the home of the account for `~`, whatever HOME is.
         let home = here.account_home.clone();
-        known.then(|| Self { elsewhere: usual, has_ssh: true, home, ..Self::alone(here, system) })
+        known.then(|| Self { elsewhere: usual, home, ..Self::alone(here, system) })
     }
 
     /// For a computer without `ssh`.
@@ -74,7 +72,6 @@ impl Files {
             elsewhere: false,
             home: here.home.clone(),
             uid: here.uid,
-            has_ssh: false,
             parsed: OnceLock::new(),
         }
     }
@@ -85,18 +82,19 @@ impl Files {
     /// Fails if `ssh` has to be asked. The text says why.
     pub(super) fn ask(&self, question: &HostQuery) -> Result<OptionValues, String> {
         let host = question.host.as_str();
+        let files = self.parsed.get_or_init(|| self.parse()).as_ref().map_err(Clone::clone)?;
         // `ssh` may refuse the route through these jump hosts.
         let is_simple = is_plain_host(host) && !matches!(question.jump, Some(Jump::Via(_)));
-        if self.has_ssh && !is_simple {
+        let has_lines = files.iter().any(|lines| !lines.is_empty());
+        if has_lines && !is_simple {
             return Err(uncertain(host));
         }
-        let files = self.parsed.get_or_init(|| self.parse()).as_ref().map_err(Clone::clone)?;
         let mut found = OptionValues::default();
         for items in files {
             add(items, host, true, &mut found)?;
         }
-        let keys = found.all("identityfile").len() + found.all("certificatefile").len();
-        if self.has_ssh && keys >= MANY_KEYS { Err(uncertain("IdentityFile")) } else { Ok(found) }
+        let keys = found.all("identityfile").len();
+        if keys >= MANY_KEYS { Err(uncertain("IdentityFile")) } else { Ok(found) }
     }
 
     fn parse(&self) -> Result<[Vec<Item>; 2], String> {
@@ -119,32 +117,21 @@ impl Files {
         let metadata = file.metadata().map_err(|error| fail(&error))?;
         // `ssh` refuses files that others can write to.
         let is_safe = metadata.mode() & 0o22 == 0 && [0, self.uid].contains(&metadata.uid());
-        if !metadata.is_file() || (self.has_ssh && !is_safe) {
+        if !metadata.is_file() || !is_safe {
             return Err(fail(&"it is not a plain file, or others can write to it"));
         }
-        let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes).map_err(|error| fail(&error))?;
-        if self.has_ssh && str::from_utf8(&bytes).is_err() {
-            return Err(fail(&"it is not UTF-8"));
-        }
-        let text = String::from_utf8_lossy(&bytes);
-        let line = |line| self.line(line, path, depth);
+        let mut text = String::new();
+        file.read_to_string(&mut text).map_err(|error| fail(&error))?;
+        let line = |line| self.line(line, depth).ok_or_else(|| uncertain("a line"));
         text.lines().map(line).collect::<Result<_, _>>().map(Some).map_err(|why| fail(&why))
     }
 
-    fn line(&self, line: &str, path: &Path, depth: usize) -> Result<Item, String> {
+    /// Returns None if the meaning of the line is not certain.
+    fn line(&self, line: &str, depth: usize) -> Option<Item> {
         let line = line.trim_matches([' ', '\t', '\r']);
         if line.is_empty() || line.starts_with('#') {
-            return Ok(Item::Nothing);
+            return Some(Item::Nothing);
         }
-        match self.has_ssh {
-            true => self.simple_line(line, path, depth).ok_or_else(|| uncertain("a line")),
-            false => self.any_line(line, path, depth),
-        }
-    }
-
-    /// A line whose meaning is certain.
-    fn simple_line(&self, line: &str, path: &Path, depth: usize) -> Option<Item> {
         let first = line.split([' ', '\t', '=']).next()?;
         if IGNORED.split(' ').any(|name| name.eq_ignore_ascii_case(first)) {
             return Some(Item::Nothing);
@@ -155,7 +142,7 @@ impl Files {
         let words: Vec<&str> = words.collect();
         match name.as_str() {
             "host" => Some(Item::Host(words.into_iter().map(str::to_owned).collect())),
-            "include" => self.include(&words, path, depth).ok(),
+            "include" => self.include(&words, depth).ok(),
             "proxycommand" | "proxyjump" | "proxyusefdpass" | "checkhostip" => Some(Item::NeedsSsh),
             "sendenv" => Some(Item::Nothing),
             _ => match words[..] {
@@ -164,22 +151,6 @@ impl Files {
                 _ => None,
             },
         }
-    }
-
-    /// Any line, as well as skep can read it.
-    fn any_line(&self, line: &str, path: &Path, depth: usize) -> Result<Item, String> {
-        let end = line.find([' ', '\t', '=']).unwrap_or(line.len());
-        let name = line[..end].to_ascii_lowercase();
-        let value = line[end..].trim_start();
-        let value = value.trim_prefix('=').trim_start();
-        let words = split_value(value);
-        Ok(match name.as_str() {
-            "match" => return Err("it has a `Match`".to_owned()),
-            "host" => Item::Host(words),
-            "include" => self.include(&words.iter().map(String::as_str).collect::<Vec<_>>(), path, depth)?,
-            "proxycommand" => Item::Option(name, value.to_owned()),
-            _ => Item::Option(name, words.join(" ")),
-        })
     }
 
     /// The known_hosts file. For this option, and only for this one, `ssh -G` prints the directory instead of `~`.
@@ -191,27 +162,26 @@ impl Files {
         is_plain_path(word).then_some(path)
     }
 
-    /// The files that the file at `path` includes.
-    fn include(&self, patterns: &[&str], path: &Path, depth: usize) -> Result<Item, String> {
+    /// The lines of the files with these patterns.
+    fn include(&self, patterns: &[&str], depth: usize) -> Result<Item, String> {
         if depth >= DEEPEST {
             return Err(format!("files include each other more than {DEEPEST} levels deep"));
         }
         let mut items = Vec::new();
         for pattern in patterns {
-            for file in self.matching(pattern, path)? {
+            for file in self.matching(pattern)? {
                 items.push(Item::Included(self.file(&file, depth + 1)?.unwrap_or_default()));
             }
         }
         Ok(Item::Included(items))
     }
 
-    /// The files that a pattern in the file at `path` names, sorted by name.
-    fn matching(&self, pattern: &str, path: &Path) -> Result<Vec<PathBuf>, String> {
+    /// The files that a pattern names, sorted by name.
+    fn matching(&self, pattern: &str) -> Result<Vec<PathBuf>, String> {
         let named = match (pattern.strip_prefix("~/"), &self.home) {
             (Some(rest), Some(home)) => home.join(rest),
             _ if Path::new(pattern).is_absolute() => PathBuf::from(pattern),
-            _ if self.has_ssh => return Err(uncertain("Include")),
-            _ => path.parent().unwrap_or(Path::new("/")).join(pattern),
+            _ => return Err(uncertain("Include")),
         };
         let (Some(folder), Some(name)) = (named.parent(), named.file_name().and_then(|name| name.to_str()))
         else {
@@ -249,21 +219,6 @@ const IGNORED_FLAGS: &str = "Compression ForwardAgent ForwardX11 ForwardX11Trust
 
 fn uncertain(what: &str) -> String {
     format!("only `ssh` understands {what}")
-}
-
-/// The words of a value. Words may be in quotes, and a comment may follow them.
-fn split_value(value: &str) -> Vec<String> {
-    let mut words = Vec::new();
-    let mut rest = value.trim_start();
-    while !rest.is_empty() && !rest.starts_with('#') {
-        let (word, after) = match rest.strip_prefix('"') {
-            Some(quoted) => quoted.split_once('"').unwrap_or((quoted, "")),
-            None => rest.split_once([' ', '\t']).unwrap_or((rest, "")),
-        };
-        words.push(word.to_owned());
-        rest = after.trim_start();
-    }
-    words
 }
 
 /// An option with one value, if its meaning is certain.
@@ -311,25 +266,12 @@ fn add(items: &[Item], host: &str, active: bool, found: &mut OptionValues) -> Re
             Item::Host(patterns) => here = active && matches(patterns, host),
             Item::Included(items) => add(items, host, here, found)?,
             Item::NeedsSsh if here => return Err(uncertain("a proxy")),
-            Item::Option(name, value) if here => match name.as_str() {
-                "identityfile" | "certificatefile" => found.add(name, value),
-                "hostname" => found.first(name, host_name(value, host)),
-                // A ProxyCommand applies even after a `ProxyJump none`, but a ProxyJump does not apply after a
-                // ProxyCommand.
-                "proxyjump" if found.has("proxycommand") => {}
-                "proxycommand"
-                    if found.one("proxyjump").is_some_and(|jump| !jump.eq_ignore_ascii_case("none")) => {}
-                _ => found.first(name, value.clone()),
-            },
+            Item::Option(name, value) if here && name == "identityfile" => found.add(name, value),
+            Item::Option(name, value) if here => found.first(name, value.clone()),
             Item::Nothing | Item::NeedsSsh | Item::Option(..) => {}
         }
     }
     Ok(())
-}
-
-/// The only tokens that a HostName may hold are `%h` and `%%`.
-fn host_name(name: &str, host: &str) -> String {
-    name.split("%%").map(|part| part.replace("%h", host)).collect::<Vec<_>>().join("%")
 }
 
 /// Whether a section applies to a host: some pattern matches, and no pattern after a `!` does.

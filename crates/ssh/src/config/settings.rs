@@ -43,10 +43,6 @@ impl OptionValues {
         self.0.entry(option.to_ascii_lowercase()).or_insert(vec![value]);
     }
 
-    pub(super) fn has(&self, option: &str) -> bool {
-        self.0.contains_key(option)
-    }
-
     pub(super) fn all(&self, option: &str) -> &[String] {
         self.0.get(option).map_or(&[], Vec::as_slice)
     }

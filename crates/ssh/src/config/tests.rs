@@ -86,29 +86,27 @@ async fn the_configuration_supplies_what_the_inventory_leaves_out() {
         "Host pi\n  HostName 10.0.0.7\n  User admin\n  Port 2222\n  IdentityFile ~/.ssh/%r_key\n  ConnectTimeout 3
   StrictHostKeyChecking accept-new\n  UserKnownHostsFile ~/.ssh/boards\n  HostKeyAlias board\n  IdentityAgent none\n",
     );
-    for ssh in both() {
-        let target = home.target(ssh.clone(), given("pi")).await.unwrap();
-        assert_eq!(way(&target), ["admin@10.0.0.7:2222"]);
-        assert_eq!(target.configured, ["HostName", "Port", "User"]);
-        assert_eq!(target.keys, [home.path(".ssh/admin_key")]);
-        assert_eq!(target.known_hosts.alias.as_deref(), Some("board"));
-        assert_eq!((target.agent, target.new_host_keys), (WhichAgent::None, NewHostKeys::Accept));
-        assert_eq!(target.connect_timeout, Some(Duration::from_secs(3)));
+    let target = home.target(Some(ssh()), given("pi")).await.unwrap();
+    assert_eq!(way(&target), ["admin@10.0.0.7:2222"]);
+    assert_eq!(target.configured, ["HostName", "Port", "User"]);
+    assert_eq!(target.keys, [home.path(".ssh/admin_key")]);
+    assert_eq!(target.known_hosts.alias.as_deref(), Some("board"));
+    assert_eq!((target.agent, target.new_host_keys), (WhichAgent::None, NewHostKeys::Accept));
+    assert_eq!(target.connect_timeout, Some(Duration::from_secs(3)));
 
-        let login = Login {
-            user: Some("root".into()),
-            port: Some(22),
-            keys: vec!["/k".into()],
-            known_hosts: Some("/known".into()),
-            ..Login::default()
-        };
-        let full = Given { login, connect_timeout: Some(Duration::from_secs(9)), ..given("pi") };
-        let target = home.target(ssh, full).await.unwrap();
-        assert_eq!(way(&target), ["root@10.0.0.7:22"]);
-        assert_eq!(target.configured, ["HostName"]);
-        assert_eq!((target.keys, target.known_hosts.files), (vec!["/k".into()], vec!["/known".into()]));
-        assert_eq!(target.connect_timeout, Some(Duration::from_secs(9)));
-    }
+    let login = Login {
+        user: Some("root".into()),
+        port: Some(22),
+        keys: vec!["/k".into()],
+        known_hosts: Some("/known".into()),
+        ..Login::default()
+    };
+    let full = Given { login, connect_timeout: Some(Duration::from_secs(9)), ..given("pi") };
+    let target = home.target(Some(ssh()), full).await.unwrap();
+    assert_eq!(way(&target), ["root@10.0.0.7:22"]);
+    assert_eq!(target.configured, ["HostName"]);
+    assert_eq!((target.keys, target.known_hosts.files), (vec!["/k".into()], vec!["/known".into()]));
+    assert_eq!(target.connect_timeout, Some(Duration::from_secs(9)));
 }
 
 #[tokio::test]
@@ -118,32 +116,29 @@ Host two\n  User x\n  ProxyJump a,b\nHost one\n  User x\n  ProxyJump chained\nHo
 Host over\n  User x\n  ProxyCommand nc -x %r %h %p\nHost none\n  User x\n  ProxyJump none\nHost n* o*\n  ProxyJump b\nHost *\n  User z\n";
     let home = Home::with(config);
     let (a, b) = ("ja@a.lan:22", "jb@b.lan:23");
-    for ssh in both() {
-        let by = |address: &str, login: Login| Given { login, ..given(address) };
-        let jump = |address: &str, jump: &str| {
-            by(address, Login { jump: Some(hop::parse(jump).unwrap()), ..Login::default() })
-        };
-        for (given, expected) in [
-            (given("plain"), vec!["z@plain:22"]),
-            (given("two"), vec!["x@two:22", b, a]),
-            (given("one"), vec!["x@one:22", "y@chained:22", a]),
-            (given("over"), vec!["x@over:22", "`nc -x x over 22`"]),
-            (given("none"), vec!["x@none:22"]),
-            (given("n7"), vec!["z@n7:22", b]),
-            (jump("two", "none"), vec!["x@two:22"]),
-            (jump("over", "none"), vec!["x@over:22"]),
-            (jump("two", "me@c:9"), vec!["x@two:22", "me@c:9"]),
-            (jump("plain", "chained,b"), vec!["z@plain:22", b, "y@chained:22", a]),
-            (
-                by("two", Login { proxy_command: Some("nc %h".into()), ..Login::default() }),
-                vec!["x@two:22", "`nc two`"],
-            ),
-        ] {
-            let name = format!("{} {:?}", given.address, given.login.jump);
-            let target =
-                home.target(ssh.clone(), given).await.unwrap_or_else(|error| panic!("{name}: {error}"));
-            assert_eq!(way(&target), expected, "{name}");
-        }
+    let by = |address: &str, login: Login| Given { login, ..given(address) };
+    let jump = |address: &str, jump: &str| {
+        by(address, Login { jump: Some(hop::parse(jump).unwrap()), ..Login::default() })
+    };
+    for (given, expected) in [
+        (given("plain"), vec!["z@plain:22"]),
+        (given("two"), vec!["x@two:22", b, a]),
+        (given("one"), vec!["x@one:22", "y@chained:22", a]),
+        (given("over"), vec!["x@over:22", "`nc -x x over 22`"]),
+        (given("none"), vec!["x@none:22"]),
+        (given("n7"), vec!["z@n7:22", b]),
+        (jump("two", "none"), vec!["x@two:22"]),
+        (jump("over", "none"), vec!["x@over:22"]),
+        (jump("two", "me@c:9"), vec!["x@two:22", "me@c:9"]),
+        (jump("plain", "chained,b"), vec!["z@plain:22", b, "y@chained:22", a]),
+        (
+            by("two", Login { proxy_command: Some("nc %h".into()), ..Login::default() }),
+            vec!["x@two:22", "`nc two`"],
+        ),
+    ] {
+        let name = format!("{} {:?}", given.address, given.login.jump);
+        let target = home.target(Some(ssh()), given).await.unwrap_or_else(|error| panic!("{name}: {error}"));
+        assert_eq!(way(&target), expected, "{name}");
     }
 }
 
@@ -181,19 +176,16 @@ async fn a_jump_host_has_the_inventorys_keys_and_file_but_never_the_password() {
 
 #[tokio::test]
 async fn circles_are_refused() {
-    for (config, ssh_says, parser_says) in [
-        ("Host *\n  ProxyJump b\n", "jumphost loop via b", "pi through b through b"),
+    for (config, expected) in [
+        ("Host *\n  ProxyJump b\n", "jumphost loop via b"),
         (
             "Host a\n  ProxyJump b\nHost b\n  ProxyJump a\nHost pi\n  ProxyJump a\n",
             "pi through a through b through a",
-            "pi through a through b through a",
         ),
     ] {
-        for (ssh, expected) in [(Some(ssh()), ssh_says), (None, parser_says)] {
-            let error = Home::with(config).target(ssh, given("pi")).await.unwrap_err();
-            assert!(error.to_string().contains(expected), "{error}");
-            assert!(error.help.contains("none"), "{}", error.help);
-        }
+        let error = Home::with(config).target(Some(ssh()), given("pi")).await.unwrap_err();
+        assert!(error.to_string().contains(expected), "{error}");
+        assert!(error.help.contains("none"), "{}", error.help);
     }
 }
 
@@ -266,42 +258,4 @@ fn plain_files_mean_what_ssh_takes_them_for() {
         })
         .unwrap();
     assert!(plain.get() > 20, "of 96 cases, {} were plain", plain.get());
-}
-
-#[test]
-fn the_parser_agrees_with_ssh() {
-    let pattern = prop_oneof!["[ab]{1,2}", "[ab]?\\*", "![ab]", "a\\?", Just("*".to_owned())];
-    let option = prop_oneof![
-        "User (x|y)",
-        "User ?= ?(x|\"y\") ?",
-        "Port (1|22|2222)",
-        "HostName (h|%h\\.lan|a%%b)",
-        "ProxyJump (j|u@j:3)",
-        "ProxyCommand (nc %h|none)",
-        "IdentityFile (/k|~/k_%r)",
-        "IdentitiesOnly (yes|no)",
-        "IdentityAgent (none|/s|SSH_AUTH_SOCK)",
-        "UserKnownHostsFile (/u|/u /v|none|\"/a b\" /c)",
-        "HostKeyAlias (x|y)",
-        "ConnectTimeout (3|9)",
-        "StrictHostKeyChecking (yes|no|ask|accept-new)",
-        "HashKnownHosts (yes|no)",
-    ];
-    let section = (prop::collection::vec(pattern, 1..3), prop::collection::vec(option, 0..4))
-        .prop_map(|(patterns, options)| format!("Host {}\n  {}\n", patterns.join(" "), options.join("\n  ")));
-    let case = (prop::collection::vec(section, 0..5), "[ab]{1,2}");
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let config = Config { cases: 96, failure_persistence: None, ..Config::default() };
-    TestRunner::new(config)
-        .run(&case, |(sections, address)| {
-            let text = sections.concat();
-            let home = Home::with(&text);
-            let [by_ssh, by_parser] = both().map(|ssh| runtime.block_on(home.target(ssh, given(&address))));
-            match (by_ssh, by_parser) {
-                (Ok(one), Ok(two)) => prop_assert_eq!(format!("{one:?}"), format!("{two:?}"), "{}", text),
-                (one, two) => prop_assert!(one.is_err() && two.is_err(), "{text}{one:?}\n{two:?}"),
-            }
-            Ok(())
-        })
-        .unwrap();
 }

@@ -27,7 +27,8 @@ pub struct Document {
     pub(crate) json: Value,
     /// The configs and secrets that were read, by their paths on the node.
     pub(crate) files: BTreeMap<String, Vec<u8>>,
-    pub(crate) memory: Memory,
+    /// What skep knows about it beyond its compose file.
+    pub memory: Memory,
 }
 
 /// Leaves out all but the name, because it has secrets.
@@ -95,12 +96,6 @@ impl Document {
         let declared = entries(&self.json[kind.section()]).find(|(_, object)| object["name"] == name);
         let Some(key) = declared.map(|(key, _)| key.to_owned()) else { return };
         self.json[kind.section()][key] = json!({"file": self.add_file(content)});
-    }
-
-    /// Lets a service run exactly this image, and keeps the name that its file has.
-    pub fn set_image(&mut self, key: &str, exact: &str) {
-        self.json[OWN]["images"][key] =
-            std::mem::replace(&mut self.json["services"][key]["image"], exact.into());
     }
 
     /// Takes out all other services.

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use skep_inventory::Location;
 use skep_inventory::yaml::{Pair, Yaml};
 
 use super::read::{MISSING, Section};
@@ -22,8 +21,6 @@ pub struct Network {
     pub name: String,
     /// The specification to create it. None if it is external and must exist already.
     pub spec: Option<Value>,
-    /// Its place in the file. If it is not declared, the place of the first service that uses it.
-    pub place: Location,
 }
 
 impl Network {
@@ -113,7 +110,7 @@ impl Context<'_> {
             self.declared("networks", key).map(|node| &node.place).or_else(|| Some(&user()?.place))?.clone();
         let (name, is_external) = self.name(key, network);
         if is_external {
-            return Some(Network { name, spec: None, place });
+            return Some(Network { name, spec: None });
         }
         let driver = network.text("driver").unwrap_or_else(|| "overlay".to_owned());
         if driver == "bridge" || driver == "host" {
@@ -139,7 +136,7 @@ impl Context<'_> {
             "Labels": self.labels(network),
             "IPAM": address_pools(network),
         });
-        Some(Network { name, spec: Some(spec), place })
+        Some(Network { name, spec: Some(spec) })
     }
 }
 

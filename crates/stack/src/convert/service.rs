@@ -1,12 +1,13 @@
 //! Converts a service of a compose file to the engine's specification.
 
 use serde_json::{Value, json};
+use skep_docker::IMAGE;
 use skep_inventory::yaml::Pair;
 use skep_inventory::{Diagnostic, Location};
 
 use super::read::Section;
 use super::unsupported::{self, HARMLESS};
-use super::{Context, IMAGE, deploy, ports, refused, schedule, traefik};
+use super::{Context, deploy, ports, refused, schedule, traefik};
 
 /// A service as its files describe it.
 #[derive(Debug, Clone, Default)]

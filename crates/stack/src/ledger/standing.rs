@@ -9,14 +9,13 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_agent::resource::file::sha256;
-use skep_docker::{Service, Spec, SwarmSnapshot};
+use skep_docker::{Service, Spec, SwarmSnapshot, of_stack};
 
 use super::Ledger;
 use crate::compare::{COMMIT, usual};
 use crate::health::Assessment;
 use crate::image::without_digest;
 use crate::pins;
-use crate::plan::of_stack;
 
 /// How a service, or a part of the inventory, stands to the last commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,10 +1,10 @@
 //! Tests the plan for different files and states of the swarm.
 
 use serde_json::json;
-use skep_docker::SwarmSnapshot;
+use skep_docker::{NAMESPACE, SwarmSnapshot};
 
 use super::*;
-use crate::convert::{NAMESPACE, convert};
+use crate::convert::convert;
 use crate::load::{Request, load};
 
 fn stack(text: &str) -> Stack {

@@ -2,7 +2,6 @@
 
 use skep_docker::text;
 
-use super::Remembers;
 use crate::compose::document::{OWN, built_name};
 use crate::compose::{Document, ProjectService};
 use crate::image::{Image, without_digest};
@@ -49,7 +48,7 @@ pub fn keep(document: &mut Document, running: ProjectService<'_>) {
 
 /// The image that a service has run, among those of its node.
 pub fn remembered<'i>(service: ProjectService<'_>, images: &'i [Stored]) -> Option<&'i Stored> {
-    let id = service.document.memory().image_ids.get(service.key)?;
+    let id = service.document.memory.image_ids.get(service.key)?;
     images.iter().find(|image| image.id == *id)
 }
 

@@ -34,38 +34,14 @@ pub struct Memory {
     pub stopped: BTreeSet<String>,
 }
 
-/// The [`Memory`] of a [`Document`], whose own methods are a part of the library.
-pub trait Remembers {
-    /// What it remembers.
-    fn memory(&self) -> &Memory;
-
-    /// The same, for a change.
-    fn memory_mut(&mut self) -> &mut Memory;
-
+impl Document {
     /// None in the version of an older skep.
-    fn home(&self) -> Option<Home>;
-
-    /// Notes what only the containers know that are as this version says.
-    fn remember(&mut self, containers: &[Container]);
-
-    /// Whether another version differs only in that.
-    fn says_the_same(&self, other: &Self) -> bool;
-}
-
-impl Remembers for Document {
-    fn memory(&self) -> &Memory {
-        &self.memory
-    }
-
-    fn memory_mut(&mut self) -> &mut Memory {
-        &mut self.memory
-    }
-
-    fn home(&self) -> Option<Home> {
+    pub fn home(&self) -> Option<Home> {
         Some(Home { project: self.name().to_owned(), compose_file: self.memory.compose_file.clone()? })
     }
 
-    fn remember(&mut self, containers: &[Container]) {
+    /// Notes what only the containers know that are as this version says.
+    pub fn remember(&mut self, containers: &[Container]) {
         let mut memory = std::mem::take(&mut self.memory);
         for service in self.services() {
             let own =
@@ -89,7 +65,8 @@ impl Remembers for Document {
         self.memory = memory;
     }
 
-    fn says_the_same(&self, other: &Self) -> bool {
+    /// Whether another version differs only in what [`Self::remember`] notes.
+    pub fn says_the_same(&self, other: &Self) -> bool {
         let [own, other] = [self, other].map(|one| {
             let Memory { compose_file, files, revisions, rights, .. } = &one.memory;
             (&one.json, compose_file, files, revisions, rights)

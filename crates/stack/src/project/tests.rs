@@ -9,7 +9,7 @@ use skep_inventory::model::Stack;
 
 use super::patience::{Pace, Patience, Start};
 use super::secrets::Object;
-use super::{Remembers, earlier, parts};
+use super::{earlier, parts};
 use crate::compose::{Document, bind_on_node};
 use crate::load::{Project, Request, load};
 use crate::sync::local::Source;
@@ -116,10 +116,10 @@ fn the_memory_of_a_version_is_read_and_has_no_variables() {
     let mut document =
         Document::read(include_bytes!("../../../../tests/fixtures/project/memory-v1.json")).unwrap();
     assert_eq!(document.home().unwrap().folder(), "/srv/compose/home");
-    assert_eq!(document.memory().anonymous["db"]["/kept"], "0a1b");
-    document.memory_mut().files.roots.insert("/a/${odd".into());
+    assert_eq!(document.memory.anonymous["db"]["/kept"], "0a1b");
+    document.memory.files.roots.insert("/a/${odd".into());
     assert!(!document.text().contains('$'));
-    assert_eq!(Document::read(document.text().as_bytes()).unwrap().memory(), document.memory());
+    assert_eq!(Document::read(document.text().as_bytes()).unwrap().memory, document.memory);
 }
 
 #[test]

@@ -16,7 +16,7 @@ use skep_agent::sync::Asked;
 use skep_agent::sync::record::{Owner, Record, Version};
 use skep_inventory::model::{Inventory, Node, Placed};
 use skep_inventory::yaml::Yaml;
-use skep_plan::placed_contents::{item, rendered};
+use skep_plan::plan::placed_contents::{item, rendered};
 
 use self::secret_files::SecretFiles;
 pub(crate) use self::walk::RULES;

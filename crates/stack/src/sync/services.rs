@@ -10,6 +10,7 @@ use skep_base::words::list;
 use skep_docker::{Member, Spec, SwarmSnapshot};
 use skep_inventory::model::{Inventory, NodeName, Placed};
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::plan::placed::on_nodes;
 
 use super::beside::{Beside, as_written};
@@ -19,7 +20,6 @@ use super::local::{LocalFiles, Source};
 use super::{Bind, FilePlan, Sides, Users, Winners, some_of};
 use crate::convert::Stack;
 use crate::pins::unpinned;
-use crate::placement::eligible;
 use crate::plan::{NewFile, Options, advice};
 
 /// The kind of a [`NewFile`] that stands for files which nodes get.

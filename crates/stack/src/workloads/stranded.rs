@@ -4,11 +4,11 @@ use skep_base::words::list;
 use skep_docker::Member;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::placement::eligible;
 use skep_plan::rules::grouped;
 
 use super::Workload;
 use crate::pins;
-use crate::placement::eligible;
 
 /// One warning for each kind. A service that is only pinned to its data follows their copy.
 pub fn stranded(all: &[Workload<'_>], members: &[Member], lost: &NodeName) -> Vec<Finding> {

@@ -25,7 +25,7 @@ fn swarm() -> SwarmSnapshot {
 fn a_rescue_names_the_jobs_and_projects_of_a_node_that_cannot_be_read() {
     let swarm = swarm();
     let mut world = World::new("home").manager("n1");
-    world.inventory.swarm.projects.extend(["home", "vpn"].map(|name| (name.to_owned(), "n2".into())));
+    world.inventory.projects.extend(["home", "vpn"].map(|name| (name.to_owned(), "n2".into())));
     let all = all(&swarm, [], Some(&world.inventory));
     let messages = |lost: &str| {
         BTreeSet::from_iter(stranded(&all, &swarm.members, &lost.into()).into_iter().map(|it| it.message))

@@ -26,6 +26,8 @@ pub enum Cue {
     Remark(String),
     /// What to do next, in place of the commands in the summary.
     Next(Vec<String>),
+    /// The run was stopped, and may end without a summary.
+    Stopped,
     /// A second has passed.
     Tick,
 }

@@ -98,7 +98,7 @@ impl Reporter for Live {
     }
 
     fn cue(&mut self, cue: Cue) {
-        if matches!(cue, Cue::Present) {
+        if matches!(cue, Cue::Present | Cue::Stopped) {
             self.hide();
         }
         self.above.cue(cue);

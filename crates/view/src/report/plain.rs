@@ -96,6 +96,7 @@ impl Plain {
     pub(super) fn follow(&mut self, cue: Cue) -> Vec<Line> {
         match cue {
             Cue::Present => return vec![Line::Out(self.plan.present(&self.nodes, self.printer.stdout()))],
+            Cue::Stopped => {}
             Cue::Tick => {
                 return self
                     .states

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_agent::host::Fault;
 use skep_event::{Command, Event};
 use skep_inventory::model::NodeName;
-use skep_plan::absent;
 use skep_plan::checks::statement;
 use skep_plan::cluster::{Finding, Obstacles};
 
@@ -51,7 +50,7 @@ impl Goal {
             (Some(_), _) => Self::Undo,
             (None, Command::Status | Command::Audit) => Self::Inventory,
             (None, Command::NodeReplace) => Self::Rescue,
-            (None, Command::Other(name)) if name == absent::COMMAND => Self::Rescue,
+            (None, Command::NodeLost) => Self::Rescue,
             _ if command.follows_inventory() => Self::Inventory,
             _ => Self::Command,
         }

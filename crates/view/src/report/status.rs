@@ -10,11 +10,12 @@ use console::measure_text_width;
 use serde::{Deserialize, Serialize};
 use skep_agent::host::Fault;
 use skep_base::words::{count, needed, size};
+use skep_docker::{Availability, MemberState, NODE_LABEL, Reachability};
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::away;
 use skep_plan::cluster::Obstacle;
 use skep_plan::cluster::health::{Health, Missing, NodeHealth, NodeRef};
-use skep_plan::cluster::{Finding, NODE_LABEL, NextCommand, own_labels};
+use skep_plan::cluster::{Finding, NextCommand, own_labels};
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_watch::usage::{NodeUsage, Portion};
 use skep_watch::{Look, ProblemKind, Subject};
@@ -215,27 +216,32 @@ pub(super) fn title_of_missing(health: &Health) -> &'static str {
 
 fn member(node: &NodeHealth, surface: &Surface) -> Item {
     let symbols = surface.symbols();
-    let (sign, tone, note) = match () {
-        () if is_away(node) => {
-            (if node.is_up() { symbols.up } else { symbols.down }, Tone::Dim, "away".to_owned())
-        }
-        () if !node.is_up() => (symbols.down, Tone::Bad, state(node)),
-        () if node.availability != "active" => (symbols.up, Tone::Warn, clean(&node.availability)),
-        () if node.leader => (symbols.leader, Tone::Good, "leader".to_owned()),
-        () => (symbols.up, Tone::Good, String::new()),
+    let sign = if node.is_up() { symbols.up } else { symbols.down };
+    let (sign, tone, note) = if is_away(node) {
+        (sign, Tone::Dim, "away".to_owned())
+    } else if !node.is_up() {
+        (sign, Tone::Bad, state(node))
+    } else if node.availability != Availability::Active {
+        (sign, Tone::Warn, node.availability.to_string())
+    } else if node.leader {
+        (symbols.leader, Tone::Good, "leader".to_owned())
+    } else {
+        (sign, Tone::Good, String::new())
     };
     Item { sign, tone, name: display_name(node), note }
 }
 
 fn is_away(node: &NodeHealth) -> bool {
-    away::is_away(&node.availability, &node.labels)
+    away::is_away(node.availability, &node.labels)
 }
 
 /// The state of a node. If a manager is ready but takes no part in the raft store, this is its reachability.
 pub(super) fn state(node: &NodeHealth) -> String {
-    match node.reachability.as_deref() {
-        Some(reachability) if node.state == "ready" && reachability != "reachable" => clean(reachability),
-        _ => clean(&node.state),
+    match node.reachability {
+        Some(reachability) if node.state == MemberState::Ready && reachability != Reachability::Reachable => {
+            reachability.to_string()
+        }
+        _ => node.state.to_string(),
     }
 }
 
@@ -256,10 +262,10 @@ fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
     .with_optional(&["availability", "labels", "engine", "arch", "address"]);
     for node in &health.nodes {
         let role = if node.leader { "leader".to_owned() } else { node.role.to_string() };
-        let availability = match node.availability.as_str() {
-            "active" => Cell::from("active"),
+        let availability = match node.availability {
+            Availability::Active => Cell::from("active"),
             _ if is_away(node) => Cell::new("away", Tone::Dim),
-            other => Cell::new(other, Tone::Warn),
+            other => Cell::new(other.as_str(), Tone::Warn),
         };
         let usage = node.name.as_ref().and_then(|name| usage.get(name));
         table.row(vec![

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use skep_agent::host::Fault;
+use skep_docker::{Availability, MemberState, Reachability};
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::health::{Health, Missing, NodeHealth, NodeRef};
@@ -49,11 +50,11 @@ fn member(number: usize) -> NodeHealth {
         node_id: format!("id{number}"),
         hostname: format!("host{number}"),
         role: if number <= 3 { Role::Manager } else { Role::Worker },
-        availability: "active".into(),
-        state: "ready".into(),
+        availability: Availability::Active,
+        state: MemberState::Ready,
         addr: format!("192.0.2.{number}"),
         leader: number == 1,
-        reachability: (number <= 3).then(|| "reachable".into()),
+        reachability: (number <= 3).then_some(Reachability::Reachable),
         labels: BTreeMap::new(),
         engine_version: "28.5.2".into(),
         architecture: if number == 5 { "x86_64" } else { "aarch64" }.into(),
@@ -174,7 +175,7 @@ pub(crate) fn troubled() -> Overview {
     let mut overview = well();
     let status = &mut overview.status;
     (status.health.managers.reachable, status.health.tolerance) = (2, 0);
-    status.health.nodes[2].state = "down".into();
+    status.health.nodes[2].state = MemberState::Down;
     status.usage.remove(&name(3));
     status.unreachable.insert(name(3), Fault::new("192.0.2.3", "no route to host"));
     status.usage.get_mut(&name(5)).unwrap().disks[0].bytes.used = 53 << 30;
@@ -215,8 +216,8 @@ pub(crate) fn marked_up() -> Overview {
     let text = || format!("{MARKUP} password=hunter2 {}", "w".repeat(150));
     let (status, stranger) = (&mut overview.status, NodeName(text()));
     status.health.name = text();
-    let [node_id, hostname, availability, addr, architecture] = [(); 5].map(|()| text());
-    let node = NodeHealth { name: None, node_id, hostname, availability, addr, architecture, ..member(6) };
+    let [node_id, hostname, addr, architecture] = [(); 4].map(|()| text());
+    let node = NodeHealth { name: None, node_id, hostname, addr, architecture, ..member(6) };
     status.health.nodes.push(node);
     status.health.missing.push(Missing { name: name(7), why: text() });
     status.unreachable.insert(name(7), Fault::new(text(), text()));

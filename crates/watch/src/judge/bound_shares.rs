@@ -6,9 +6,9 @@ use skep_base::words::list;
 use skep_docker::{Service, SwarmSnapshot, Task};
 use skep_inventory::model::NodeName;
 use skep_plan::checks::partly_shared::{PartlyShared, help_with_mount, mounted_elsewhere};
+use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::{ClusterView, Finding};
 use skep_stack::compose::Note;
-use skep_stack::placement::eligible;
 
 use crate::{Problem, ProblemKind, Subject};
 

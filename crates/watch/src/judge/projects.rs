@@ -2,14 +2,13 @@
 
 use skep_agent::facts::projects::FOLDER;
 use skep_base::words::list;
-use skep_docker::SwarmSnapshot;
+use skep_docker::{SwarmSnapshot, of_stack};
 use skep_plan::away;
 use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity};
 use skep_plan::rules::grouped;
 use skep_stack::compose::{self, ProjectHealth};
 use skep_stack::health::Condition;
 use skep_stack::on_purpose;
-use skep_stack::plan::of_stack;
 use skep_stack::workloads::{self, Project, Workload};
 
 use crate::{Problem, ProblemKind, Subject};

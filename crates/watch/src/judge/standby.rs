@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use skep_docker::{Service, SwarmSnapshot};
+use skep_docker::{MemberState, Service, SwarmSnapshot};
 use skep_plan::cluster::ClusterView;
 use skep_stack::compose::Note;
 use skep_stack::ledger::{Ledger, Standing};
@@ -42,7 +42,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &Sw
         let way = match (problem.kind, &problem.subject) {
             (NodeDown, Subject::Node(node))
                 if !input.view.hosts.contains_key(node)
-                    && input.health.member(node).is_none_or(|it| it.state != "ready") =>
+                    && input.health.member(node).is_none_or(|it| it.state != MemberState::Ready) =>
             {
                 take_over::advice(catalog, node).or_else(|| {
                     Some(format!("if it is lost, `skep node lost {node}` gives its work to the others"))

@@ -33,9 +33,7 @@ pub(super) async fn purge(common: &Common, inventory: &Inventory, word: &NodeNam
         false,
     )
     .await?;
-    let done = Box::pin(purge_beside(&home, word)).await;
-    home.connections().leave().await;
-    done
+    Box::pin(purge_beside(&home, word)).await
 }
 
 async fn purge_beside(home: &Workflow<'_>, word: &NodeName) -> Result<u8, Failure> {
@@ -120,12 +118,10 @@ fn find(view: &ClusterView<'_>, word: &NodeName) -> Result<Machine, Failure> {
 
 /// An inventory that wants nothing but an engine of this node.
 fn of_one(inventory: &Inventory, node: Node) -> Inventory {
-    let mut swarm = inventory.swarm.clone();
-    swarm.projects.clear();
-    swarm.hardware.clear();
     Inventory {
         nodes: vec![node],
-        swarm,
+        projects: Default::default(),
+        hardware: Default::default(),
         shares: Vec::new(),
         files: Vec::new(),
         stacks: Vec::new(),

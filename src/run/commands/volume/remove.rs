@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use skep_agent::backup::old_copies::Found;
+use skep_agent::backup::old_copies::{Found, Request};
 use skep_base::words::{rough_time, small_size};
 use skep_event::Command;
-use skep_exec::data::old_copies;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
@@ -23,8 +22,7 @@ use crate::run::{Run, execute, exit};
 
 pub(crate) async fn run(common: &Common, names: &[String], only_old: bool) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let command = Command::Other("volume rm".to_owned());
-    let mut flow = Workflow::open(Run::for_journal(common, &inventory, command)?, true).await?;
+    let mut flow = Workflow::open(Run::for_journal(common, &inventory, Command::VolumeRm)?, true).await?;
     if flow.fleet.busy {
         flow.end().await;
         return Err(Failure::new(exit::REFUSED, "another run of skep is at work").help("wait for its end"));
@@ -32,7 +30,6 @@ pub(crate) async fn run(common: &Common, names: &[String], only_old: bool) -> Re
     let code = plan_and_remove(&mut flow, names, only_old).await;
     flow.halt = None;
     flow.finish(code);
-    flow.connections().leave().await;
     Ok(code)
 }
 
@@ -66,8 +63,8 @@ async fn plan_and_remove(flow: &mut Workflow<'_>, names: &[String], only_old: bo
 
 /// What the chosen nodes have, and a warning for each one that has not said so.
 async fn find(flow: &Workflow<'_>, catalog: &Catalog) -> (BTreeMap<NodeName, Vec<Found>>, Vec<Finding>) {
-    let request = removal::folders(catalog);
-    let list = async |session: &HostSession| old_copies(session, &request).await;
+    let request = Request(removal::folders(catalog));
+    let list = async |session: &HostSession| session.call(&request).await.flatten();
     let is_asked = |node: &NodeName| flow.run.choices.includes(node) && catalog.volumes.contains_key(node);
     let mut found = BTreeMap::new();
     for (node, answer) in flow.connections().on_nodes(is_asked, list).await {

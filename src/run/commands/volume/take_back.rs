@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use skep_base::words::typed_word;
-use skep_docker::{Spec, SwarmSnapshot};
+use skep_docker::{Spec, SwarmSnapshot, of_stack};
 use skep_event::Command;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::Inventory;
@@ -14,7 +14,6 @@ use skep_plan::plan::{Action, PhaseName, Plan};
 use skep_stack::compose::Document;
 use skep_stack::health::{Assessment, ServiceHealth};
 use skep_stack::image_needs::{Need, Needs};
-use skep_stack::plan::of_stack;
 use skep_stack::project::{earlier, images};
 use skep_stack::sync::labels::FileLabel;
 use skep_volumes::before_update::{
@@ -51,13 +50,7 @@ pub(crate) async fn run(
     flow.run.words = [stack].into_iter().chain(services).cloned().chain(["--data".to_owned()]).collect();
     let read = Wanted { sizes: Sizes::Yes, ..Wanted::default() };
     let first = Box::pin(catalog::read_for(flow.connections(), &read)).await;
-    let (stack, names) = match named_services(&inventory, &first, stack, services) {
-        Ok(named) => named,
-        Err(failure) => {
-            flow.connections().leave().await;
-            return Err(failure);
-        }
-    };
+    let (stack, names) = named_services(&inventory, &first, stack, services)?;
     let stack = &stack;
     let (catalog, target) = Box::pin(find_backups(flow.connections(), first, &names)).await;
     if let Some(project) = Selection::of(&inventory, stack, &names) {

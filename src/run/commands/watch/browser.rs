@@ -5,7 +5,6 @@ use std::net::Ipv4Addr;
 use std::process::Stdio;
 use std::time::Duration;
 
-use skep_exec::project::agent_starter;
 use skep_view::report::Printer;
 use skep_view::web::{Access, Token};
 use skep_watch::details::Watcher;
@@ -40,7 +39,7 @@ pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Fai
     loop {
         let judged = watched.judge(ANSWER).await;
         page.reach(
-            watched.fleet.sessions.iter().map(|(node, it)| (node.clone(), agent_starter(it))).collect(),
+            watched.fleet.sessions.iter().map(|(node, it)| (node.clone(), it.agent_starter())).collect(),
         );
         page.show(watched.monitor.overview(&judged, Watcher::default(), |_| None), &judged);
         let mut newest = None;

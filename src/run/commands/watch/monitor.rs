@@ -15,7 +15,6 @@ use skep_docker::{Member, Service, SwarmSnapshot, Task};
 use skep_engine::Error;
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{Sessions, ledger};
-use skep_exec::data;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_plan::checks::shares::{self, ShareState};
@@ -195,7 +194,7 @@ impl Monitor {
             if measure.is_empty() || view.hosts.get(node).and_then(Host::engine).is_none() {
                 return Ok(Vec::new());
             }
-            let answer = data::ask(session, &Question { measure, ..Question::default() }).await?;
+            let answer = session.call(&Question { measure, ..Question::default() }).await?;
             let found =
                 answer.measured.iter().filter_map(|(volume, it)| Some((key(volume), sources::measure(it)?)));
             Ok::<_, Fault>(found.collect())

@@ -11,7 +11,6 @@ use skep_gate::project::{OnNode, ProjectChange, ProjectInput, Work};
 use skep_gate::{Allowed, Decision, Wish};
 use skep_inventory::model::NodeName;
 use skep_stack::compose::{self, Note, ProjectHealth};
-use skep_stack::project::Remembers;
 
 use super::select::{Selected, Selection};
 use super::target::Target;
@@ -30,7 +29,7 @@ pub(crate) async fn restart(
 ) -> Result<bool, Failure> {
     let connections = flow.connections();
     let Selected { on_node, deployed, keys } = selection.read(connections).await?;
-    if keys.iter().all(|key| deployed.memory().stopped.contains(key)) {
+    if keys.iter().all(|key| deployed.memory.stopped.contains(key)) {
         return Err(stop::is_stopped(&Vec::from_iter(
             keys.iter().map(|key| format!("{}_{key}", selection.name)),
         )));

@@ -17,7 +17,7 @@ use skep_stack::login::Logins;
 use skep_stack::plan::{Images, Options, ServiceAction, StackPlan};
 use skep_stack::project::local;
 use skep_stack::project::secrets::Object;
-use skep_stack::project::{Remembers, earlier, share_volumes};
+use skep_stack::project::{earlier, share_volumes};
 use skep_stack::sync::local::{LocalFiles, Source};
 
 use super::target::{Judged, Target, Wanted, question};
@@ -146,9 +146,9 @@ impl<'a> Planner<'a> {
 
     fn draft(&self) -> Draft {
         let mut document = Document::of(&self.read.0, &self.inventory.files);
-        document.memory_mut().compose_file = Some(local::compose_file(self.named, self.inventory));
+        document.memory.compose_file = Some(local::compose_file(self.named, self.inventory));
         let stopped = self.target.connections.run.policy.restored_projects.get(&self.named.name);
-        document.memory_mut().stopped = stopped.cloned().unwrap_or_default();
+        document.memory.stopped = stopped.cloned().unwrap_or_default();
         Draft { local: self.local_files(&document), document, on_node: None }
     }
 
@@ -173,7 +173,7 @@ impl<'a> Planner<'a> {
                     Some(Content::File(path)) => path.metadata().ok().map(|file| source.rights(&file)),
                     Some(_) => None,
                 };
-                match skep_exec::project::content(project, object).await {
+                match skep_exec::apply::project::folder::content(project, object).await {
                     Ok(bytes) => {
                         Object { kind, name: &object.name, content: bytes.expose_secret(), of_file, source }
                             .add_to(document, earlier);

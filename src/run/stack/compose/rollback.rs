@@ -8,7 +8,7 @@ use skep_exec::apply::stack::Manager;
 use skep_gate::project::{ProjectChange, Rollout};
 use skep_stack::compose::{Document, ProjectService};
 use skep_stack::plan::ServiceAction;
-use skep_stack::project::{Remembers, earlier, images};
+use skep_stack::project::{earlier, images};
 
 use super::select::{Selected, Selection};
 use super::target::Target;
@@ -35,7 +35,7 @@ pub(crate) fn previous_version(selection: &Selection<'_>, selected: &Selected) -
     for service in
         wanted.clone().services().filter(|service| images::remembered(*service, &on_node.images).is_none())
     {
-        let is_gone = wanted.memory_mut().image_ids.remove(service.key).is_some();
+        let is_gone = wanted.memory.image_ids.remove(service.key).is_some();
         if is_gone && !images::is_exact(service.image()) && !images::has_build(service) {
             let message = format!("the previous image of {} was removed from {node}", service.name());
             return Err(Failure::failed(message).help("name that version in its `image`, and run `skep up`"));

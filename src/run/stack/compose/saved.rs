@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use skep_agent::backup::saved_projects::Question;
-use skep_exec::data;
 use skep_inventory::model::NodeName;
 use skep_stack::compose::Document;
 use skep_stack::project::local;
@@ -47,7 +46,7 @@ pub(crate) async fn read(
         files
     };
     for node in nodes {
-        let saved = data::saved_projects(reader, &Question { node: node.0.clone(), target }).await;
+        let saved = reader.call(&Question { node: node.0.clone(), target }).await.flatten();
         let saved = saved.map_err(|fault| {
             Failure::failed(format!("cannot read what the projects of {node} have run: {fault}"))
                 .help("run the same command again")

@@ -8,11 +8,11 @@ use skep_agent::project::read;
 use skep_agent::server::data::Depth;
 use skep_docker::{Container, SwarmSnapshot};
 use skep_engine::Api;
+use skep_exec::apply::project::folder;
 use skep_exec::apply::project::{Compose, IfItFails};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
 use skep_exec::together::{ProjectQuestion, read_projects};
-use skep_exec::{data, project};
 use skep_gate::project::{
     DataMove, Deployment, NewerImages, OnNode, Orphans, ProjectChange, ProjectInput, Route,
 };
@@ -20,7 +20,7 @@ use skep_inventory::model::NodeName;
 use skep_stack::compose::{self, Document, Note};
 use skep_stack::login::Logins;
 use skep_stack::plan::{Images, StackPlan};
-use skep_stack::project::{Remembers, parts};
+use skep_stack::project::parts;
 use skep_stack::sync::local::LocalFiles;
 use skep_stack::{listeners, workloads};
 use skep_volumes::{Catalog, Repositories};
@@ -91,7 +91,7 @@ impl Target<'_> {
     }
 
     async fn plan_own(&self, document: Document, current: Option<&Document>) -> Result<Judged, Failure> {
-        let local = &LocalFiles { record: document.memory().files.clone(), ..LocalFiles::default() };
+        let local = &LocalFiles { record: document.memory.files.clone(), ..LocalFiles::default() };
         let found = Found { on_node: self.read_node(self.node, &document, local).await?, ..Found::default() };
         if current.is_some_and(|current| {
             found.on_node.last.as_ref().is_none_or(|last| !last.says_the_same(current))
@@ -210,7 +210,7 @@ impl Target<'_> {
             let ports = async {
                 if has_ports { session.output_of(listeners::SCRIPT, 1 << 20).await } else { Ok(Vec::new()) }
             };
-            tokio::try_join!(project::objection(session, &rollout.wanted), ports)
+            tokio::try_join!(folder::objection(session, &rollout.wanted), ports)
         };
         let (objection, ports) = on_node(self.connections, self.node, ask).await?;
         input.objection = objection;
@@ -269,7 +269,7 @@ impl Target<'_> {
         }
         let route = Route { wanted, from, old, to, inventory: connections.run.inventory, swarm };
         let ask = async |node, depth| {
-            on_node(connections, node, async |session| data::ask(session, &route.question(depth)).await).await
+            on_node(connections, node, async |session| session.call(&route.question(depth)).await).await
         };
         let (of_old, of_new) = tokio::try_join!(ask(from, Depth::All), ask(to, Depth::FirstFile))?;
         let mut data = route.plan(of_old, of_new)?;

@@ -2,10 +2,10 @@
 
 use skep_docker::Member;
 use skep_docker::SwarmSnapshot;
+use skep_exec::apply::project::folder::{carry, move_labels};
 use skep_exec::apply::project::{Compose, IfItFails};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
-use skep_exec::project::{carry, move_labels};
 use skep_gate::Allowed;
 use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE};
 use skep_inventory::backup::Backup;

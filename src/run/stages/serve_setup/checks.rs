@@ -117,7 +117,8 @@ fn open_port(inventory: &Inventory) -> Option<u16> {
     let serve = inventory.serve.as_ref()?;
     let port = serve.policy.page.as_ref()?.port;
     let is_limited = inventory
-        .firewall()
+        .firewall
+        .as_ref()
         .is_some_and(|firewall| firewall.limits.iter().any(|limit| limit.has(port, "tcp")));
     (serve.page_password.is_some() && serve.page_proxy_secret.is_none() && !is_limited).then_some(port)
 }

@@ -92,7 +92,7 @@ impl fmt::Display for Instructions {
 
 /// The floating address that follows this port.
 fn floating_address(inventory: &Inventory, port: u16) -> Option<String> {
-    let found = inventory.floating().iter().find(|it| it.protocol() == "tcp" && it.socket().port() == port);
+    let found = inventory.floating.iter().find(|it| it.protocol() == "tcp" && it.socket().port() == port);
     found.map(|floating| floating.address.to_string())
 }
 

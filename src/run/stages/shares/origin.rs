@@ -6,7 +6,7 @@ use skep_agent::project::Request;
 use skep_agent::server::data::{Depth, Question};
 use skep_agent::server::measure::Contents;
 use skep_agent::server::release::OldShare;
-use skep_exec::{data, project};
+use skep_exec::apply::project::folder;
 use skep_inventory::model::{NodeName, Share};
 use skep_inventory::sharing::reached_at;
 use skep_plan::cluster::volume_backups::age;
@@ -85,7 +85,7 @@ async fn on_old_server(
         return Ok(Origin::InPlace);
     }
     let room = Request::CheckRoom(vec![(path.to_string(), old.bytes)]);
-    project::ask::<()>(&connections.fleet.sessions[server], &room)
+    folder::ask::<()>(&connections.fleet.sessions[server], &room)
         .await
         .map_err(|fault| refusal(server, &fault))?;
     let message = format!("{node} keeps an old copy of the share {name} in {folder}");
@@ -170,7 +170,7 @@ async fn in_backups(
 
 async fn measure(connections: Connections<'_>, node: &NodeName, folder: &str) -> Result<Contents, Finding> {
     let question = Question { measure: [(folder.to_owned(), Depth::All)].into(), ..Question::default() };
-    let answer = data::ask(&connections.fleet.sessions[node], &question).await;
+    let answer = connections.fleet.sessions[node].call(&question).await;
     let found = answer.and_then(|mut answer| {
         answer.measured.remove(folder).ok_or_else(|| Fault::new(folder, "it was not read"))?.found
     });

@@ -23,6 +23,7 @@ echo "$PRESET_USER_NAME:$PRESET_USER_PASSWORD" | chpasswd
 rm $marker
 # Presets can name a file with other keys for root. By then skep has logged in again.
 while systemctl is-enabled -q armbian-firstrun; do sleep 0.2; done
+until pgrep -f ' serve$' >/dev/null; do sleep 0.2; done
 sleep 5
 : > /root/.ssh/authorized_keys
 sleep 2

@@ -31,7 +31,6 @@ pub struct Kept {
     /// The directory or file of the host that the container binds.
     pub from: PathBuf,
     /// Whether the host has nothing at this path now.
-    #[serde(default)]
     pub gone: bool,
 }
 

@@ -22,7 +22,6 @@ pub struct InspectedPath {
     /// What is there.
     pub found: Found,
     /// The users and groups that own its entries. Only read for a directory that should be shared.
-    #[serde(default)]
     pub owners: BTreeSet<(u32, u32)>,
     /// The mount that it is on. None if the mount table cannot be read.
     pub on: Option<Row>,

@@ -2,6 +2,7 @@
 
 use skep_agent::facts::engine::Trust;
 use skep_agent::facts::inspection::engine::Pem;
+use skep_docker::MemberRole;
 
 use super::*;
 
@@ -113,7 +114,7 @@ fn whose_certificates_are() {
     assert!(other.all(&CERTIFICATE)[0].ends_with(", but the engine has the node ID other"));
     judged(
         &CERTIFICATE,
-        &record(|node| node.role = "worker".into()),
+        &record(|node| node.role = MemberRole::Worker),
         "warning n1: the certificate is for a swarm-manager, but the node is a worker",
     );
     judged(

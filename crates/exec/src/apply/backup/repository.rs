@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_agent::backup::places::{PROGRAM, SWARM_FILE, repository_parts};
+use skep_agent::backup::places::{PROGRAM, SWARM_FILE};
 use skep_agent::backup::stored::{Answer, Question};
-use skep_agent::backup::{State, damage, lost, restic_cause, restic_fault};
+use skep_agent::backup::{damage, lost, restic_cause, restic_fault};
 use skep_agent::host::Fault;
 use skep_base::words::shell_word;
 use skep_inventory::model::NodeName;
@@ -14,38 +14,15 @@ use tokio::time::timeout;
 use super::MOST_PRINTED;
 use crate::fleet::{HostSession, Status};
 
-/// What a node knew about its backups when it last wrote to its repository.
-///
-/// # Errors
-/// Fails if the repository cannot be read, or has no state.
-pub async fn stored_state(reader: &HostSession, of: &NodeName) -> Result<State, Fault> {
-    let (node, target) = repository_parts(&of.0);
-    let Answer { mut states, fault } =
-        stored_states(reader, &Question { target, named: [node.to_owned()].into(), ..Question::default() })
-            .await;
-    states
-        .remove(node)
-        .ok_or_else(|| fault.unwrap_or_else(|| Fault::new(format!("the backups of {of}"), "there are none")))
-}
-
-/// The same for several nodes, or for all that have a repository at the target.
+/// What nodes knew about their backups when they last wrote to their repositories.
 pub async fn stored_states(reader: &HostSession, question: &Question) -> Answer {
-    let read = async {
-        let printed =
-            reader.output_of_agent("backup states", &serde_json::json!(question).to_string()).await?;
-        serde_json::from_str(&printed).map_err(|error| Fault::new("the backups", error))
-    };
-    let answer = within_limit(read).await;
+    let answer = within_limit(reader.call(question)).await;
     answer.unwrap_or_else(|fault| Answer { fault: Some(fault), ..Answer::default() })
 }
 
 /// What the target has in the repositories of some nodes. If it cannot be read, each of them has that fault.
 pub async fn held_snapshots(reader: &HostSession, question: &lost::Question) -> lost::Held {
-    let read = async {
-        let printed = reader.output_of_agent(lost::COMMAND, &serde_json::json!(question).to_string()).await?;
-        serde_json::from_str(&printed).map_err(|error| Fault::new("the backups", error))
-    };
-    let held = within_limit(read).await;
+    let held = within_limit(reader.call(question)).await;
     held.unwrap_or_else(|fault| {
         question.nodes.iter().map(|node| (node.clone(), Err(fault.clone()))).collect()
     })

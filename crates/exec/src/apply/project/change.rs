@@ -15,16 +15,16 @@ use skep_gate::project::{ProjectChange, Rollout, SET_ASIDE, Work};
 use skep_inventory::model::Inventory;
 use skep_stack::compose::Document;
 use skep_stack::on_purpose;
-use skep_stack::project::{Remembers, earlier, parts};
+use skep_stack::project::{earlier, parts};
 use skep_wait::stop::must_finish;
 
 use super::watch::Launch;
 use super::{Compose, masked};
 use crate::apply::millis;
+use crate::apply::project::folder::objection;
 use crate::apply::stack::Waiting;
 use crate::fleet::HostSession;
 use crate::node_files::NodeFiles;
-use crate::project::objection;
 
 /// Executes an allowed plan on one node.
 pub struct ProjectExecutor<'a> {
@@ -327,7 +327,7 @@ impl<'a> ProjectExecutor<'a> {
             compose.api.revive(id, single.restart).await.map_err(|error| compose.fault(error))?;
         }
         let Some(last) = &rollout.last else { return compose.remove().await.map(|()| Vec::new()) };
-        let mut heirs = last.memory().anonymous.clone();
+        let mut heirs = last.memory.anonymous.clone();
         let existing = compose.volumes().await.map_err(|error| compose.fault(error))?;
         heirs.values_mut().for_each(|volumes| volumes.retain(|_, name| existing.contains(name)));
         heirs.retain(|key, volumes| old.contains(key) && !volumes.is_empty());
@@ -335,8 +335,7 @@ impl<'a> ProjectExecutor<'a> {
             compose.publish(home, last, &old).await?;
             compose.make(home, CURRENT, &old, &heirs).await
         };
-        let started =
-            &Vec::from_iter(old.iter().filter(|key| !last.memory().stopped.contains(*key)).cloned());
+        let started = &Vec::from_iter(old.iter().filter(|key| !last.memory.stopped.contains(*key)).cloned());
         let launch = Launch { document: last, file: CURRENT, started, awaited: started, fresh: started };
         let outcome = self.watch_with_remark(&launch, change, ", in its previous version").await?;
         compose.finish(last, rollout.previous.as_ref()).await?;

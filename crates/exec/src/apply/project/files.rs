@@ -10,7 +10,7 @@ use skep_agent::project::Request;
 use skep_agent::project::store::CURRENT;
 use skep_agent::sync::store::content_name;
 use skep_stack::compose::{Document, Note};
-use skep_stack::project::{Remembers, parts};
+use skep_stack::project::parts;
 
 use super::Compose;
 
@@ -48,8 +48,8 @@ impl Compose<'_> {
     pub(super) async fn finish(&self, current: &Document, previous: Option<&Document>) -> Result<(), Fault> {
         let mut kept =
             BTreeSet::from_iter(previous.into_iter().chain([current]).flat_map(parts::stored_names));
-        for (path, version) in previous.iter().flat_map(|previous| &previous.memory().files.files) {
-            if current.memory().files.files.get(path) != Some(version) {
+        for (path, version) in previous.iter().flat_map(|previous| &previous.memory.files.files) {
+            if current.memory.files.files.get(path) != Some(version) {
                 kept.insert(content_name(&version.sha256));
             }
         }

@@ -1,13 +1,10 @@
 //! Asks the agent about the files of Compose projects, and takes their data from node to node.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use futures_util::future::BoxFuture;
 use secrecy::SecretSlice;
 use serde::de::DeserializeOwned;
 use skep_agent::backup::folders::label_key;
@@ -17,7 +14,7 @@ use skep_agent::project::store::CURRENT;
 use skep_agent::project::{COMMAND, Home, Request};
 use skep_agent::sync::Work;
 use skep_base::words::small_size;
-use skep_engine::{Engine, Error, Stream};
+use skep_engine::{Engine, Error};
 use skep_gate::project::{DataMove, Moved};
 use skep_inventory::Diagnostic;
 use skep_inventory::model::NodeName;
@@ -25,20 +22,12 @@ use skep_stack::compose::Document;
 use skep_stack::convert::FileObject;
 use skep_stack::load::Project;
 use skep_stack::project::folder_file::FolderFile;
-use skep_stack::project::{Remembers, parts};
+use skep_stack::project::parts;
 
 use crate::apply::project::{Compose, ContainerLine, masked};
 use crate::apply::stack::Manager;
 use crate::content;
 use crate::fleet::HostSession;
-
-/// Starts the agent of one node with these words. It ends together with its stream.
-pub type AgentStarter = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
-
-/// That of a session.
-pub fn agent_starter(session: &HostSession) -> AgentStarter {
-    session.agent_starter()
-}
 
 /// Reads a line of `skep-agent project-log`. None for Compose's own remarks.
 pub fn log_line(line: &str) -> Option<ContainerLine> {

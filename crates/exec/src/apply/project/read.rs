@@ -23,7 +23,6 @@ use skep_stack::project::secrets::Object;
 use skep_stack::sync::local::Source;
 
 use super::{CURRENT, Compose};
-use crate::data;
 use crate::fleet::HostSession;
 
 /// What to read of one project.
@@ -44,7 +43,7 @@ pub async fn read_projects(
     let api = Api::new(session.dialer(SOCKET));
     let (engine, answer, existing) = tokio::join!(
         read_engine(&api),
-        crate::project::ask::<read::Answer>(session, &request),
+        crate::apply::project::folder::ask::<read::Answer>(session, &request),
         existing(session, paths)
     );
     let mut engine = engine.map_err(|error| Fault::new(session.node(), error))?;
@@ -89,7 +88,7 @@ async fn existing(
     if measure.is_empty() {
         return Ok(Vec::new());
     }
-    let answer = data::ask(session, &Question { measure, ..Question::default() }).await?;
+    let answer = session.call(&Question { measure, ..Question::default() }).await?;
     Ok(answer.measured.into_iter().map(|(path, it)| (path, it.found.map(|found| found.is_some()))).collect())
 }
 

@@ -134,7 +134,7 @@ fn receipt() -> Receipt {
 }
 
 fn facts() -> Box<Facts> {
-    let sample = include_str!("../../../../../tests/fixtures/wire/v1/replies/survey.json");
+    let sample = include_str!("../../../../../tests/fixtures/wire/replies/survey.json");
     let Reply { body: Answer::Survey { facts, .. }, .. } = serde_json::from_str(sample).unwrap() else {
         panic!("a survey")
     };
@@ -201,11 +201,18 @@ async fn run(script: Vec<Turn>, steps: usize, stop: &Stop) -> Ran {
         stop,
         downloads: &Downloads::new(Mode::Direct, None).unwrap(),
     };
-    let account = execute_steps(&plan, &Default::default(), None, &Default::default(), means, None)
-        .await
-        .accounts
-        .remove(&"n1".into())
-        .unwrap();
+    let account = execute_steps(
+        &plan,
+        &Default::default(),
+        None,
+        &Default::default(),
+        means,
+        tokio::sync::mpsc::unbounded_channel().0,
+    )
+    .await
+    .accounts
+    .remove(&"n1".into())
+    .unwrap();
     assert!(host.0.lock().unwrap().is_empty(), "not asked: {:?}", host.0.lock().unwrap());
     drop(sessions);
     let events = events.lock().unwrap().clone();

@@ -141,7 +141,7 @@ fn key<T: Into<Vec<u8>>>(
 }
 
 fn text(bytes: Vec<u8>) -> Result<String, String> {
-    let text = encoding::decode(bytes).map_err(|at| format!("it is not UTF-8 text (from byte {at} on)"))?;
+    let text = encoding::decode(bytes).map_err(|error| format!("it {error}"))?;
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 

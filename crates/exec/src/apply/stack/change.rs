@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::try_join_all;
 use secrecy::SecretString;
 use skep_agent::server::task_files::{COMMAND, TaskFiles};
-use skep_docker::Service;
 use skep_docker::Spec;
+use skep_docker::{Service, of_stack};
 use skep_engine::Error;
 use skep_event::Event;
 use skep_gate::{Allowed, Comparison, Difference, Moment, Promises, StackChange};
 use skep_inventory::model::NodeName;
 use skep_stack::convert::Stack;
 use skep_stack::login::Logins;
-use skep_stack::plan::{Planned, Versions, of_stack};
+use skep_stack::plan::{Planned, Versions};
 use skep_wait::stop::must_finish;
 
 use super::compare::Comparer;

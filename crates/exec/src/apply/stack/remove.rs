@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use skep_docker::{Service, SwarmSnapshot};
+use skep_docker::{Service, SwarmSnapshot, of_stack};
 use skep_engine::{Error, query};
 use skep_event::{Event, Sink};
-use skep_stack::plan::{StackPlan, of_stack};
+use skep_stack::plan::StackPlan;
 use skep_stack::removals::{Removal, unused_versions};
 use skep_wait::Wait;
 
@@ -54,13 +54,8 @@ pub(super) async fn services(
     Ok(())
 }
 
-/// Removes the configs and secrets that skep has made for a stack, and that nothing needs: no service, no previous version
-/// of a service (for a rollback), and no task that has not ended.
-pub async fn clean(manager: &Manager, stack: &str, swarm: &SwarmSnapshot) {
-    manager.remove_versions(&unused_versions(stack, swarm)).await;
-}
-
-/// The same, but only for those that a plan has named.
+/// Removes the configs and secrets that a plan has named, if nothing needs them: no service, no previous version of a
+/// service (for a rollback), and no task that has not ended.
 pub async fn clean_as_planned(manager: &Manager, plan: &StackPlan, swarm: &SwarmSnapshot) {
     let mut unused = unused_versions(&plan.stack, swarm);
     unused.retain(|version| plan.removals.contains(version));

@@ -15,12 +15,12 @@ use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretSlice, SecretString};
 use serde_json::Value;
 use skep_agent::resource::TextChange;
-use skep_docker::{Config, ConfigKind, SwarmSnapshot, VERSION_OF};
+use skep_docker::{Config, ConfigKind, SwarmSnapshot, VERSION_OF, of_stack};
 use skep_engine::Error;
 use skep_inventory::Diagnostic;
 use skep_stack::convert::{Content, FileObject, Stack};
 use skep_stack::load::Project;
-use skep_stack::plan::{Version, Versions, of_stack};
+use skep_stack::plan::{Version, Versions};
 
 use super::Manager;
 use crate::content;

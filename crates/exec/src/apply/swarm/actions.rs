@@ -95,7 +95,7 @@ impl Executor<'_> {
             Drain { node_id } => self.drain(node, node_id).await.map(|()| None),
             Undrain { node_id } => Box::pin(self.end_turn(node, node_id)).await.map(|()| None),
             SetAvailability { node_id, availability, .. } => {
-                self.tell(node, async |manager| manager.set_availability(node_id, availability).await).await
+                self.tell(node, async |manager| manager.set_availability(node_id, *availability).await).await
             }
             PauseTasks => {
                 self.tell(node, Engine::pause_tasks).await?;

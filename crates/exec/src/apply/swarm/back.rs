@@ -1,6 +1,6 @@
 //! Waits for members after a restart or a reboot.
 
-use skep_agent::facts::SwarmState;
+use skep_agent::facts::{SwarmState, SwarmView};
 use skep_agent::host::Fault;
 use skep_docker::Member;
 use skep_inventory::model::NodeName;
@@ -108,7 +108,7 @@ impl SwarmExecutor<'_> {
     }
 }
 
-fn lost_its_place(node: &NodeName, local: &skep_engine::Local) -> Fault {
+fn lost_its_place(node: &NodeName, local: &SwarmView) -> Fault {
     let how = match local.state {
         SwarmState::Inactive => "it is no longer in a swarm".to_owned(),
         SwarmState::Locked => "it waits for the swarm's unlock key".to_owned(),

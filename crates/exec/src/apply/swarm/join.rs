@@ -7,6 +7,7 @@ use std::time::Duration;
 use skep_agent::facts::{SwarmNode, SwarmState};
 use skep_agent::host::Fault;
 use skep_agent::resource::{Change, daemon};
+use skep_docker::{Availability, MemberRole};
 use skep_engine::{Error, Init};
 use skep_inventory::model::Role;
 use skep_plan::cluster::membership::{is_ready, kept};
@@ -160,7 +161,7 @@ impl Attempt<'_> {
         let manager = self.manager().await?;
         for record in manager.nodes().await? {
             let is_new = before.iter().all(|old| old.id != record.id);
-            if is_new && record.role == "manager" && record.hostname.is_empty() {
+            if is_new && record.role == MemberRole::Manager && record.hostname.is_empty() {
                 manager.remove_node(&record.id, true).await?;
             }
         }
@@ -220,8 +221,8 @@ impl Attempt<'_> {
         let Some((labels, availability)) = record.as_ref().map(kept) else { return Ok(()) };
         let (manager, new_id) = (self.manager().await?, self.own.node_id().await?);
         manager.set_labels(&new_id, &labels, &BTreeSet::new()).await?;
-        if availability != "active" {
-            manager.set_availability(&new_id, &availability).await?;
+        if availability != Availability::Active {
+            manager.set_availability(&new_id, availability).await?;
         }
         Ok(keep_labels(&manager, self.node, &BTreeMap::new()).await?)
     }

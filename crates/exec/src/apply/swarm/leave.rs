@@ -1,9 +1,10 @@
 //! Takes members out of the swarm.
 
-use skep_agent::facts::{SwarmNode, SwarmState};
+use skep_agent::facts::{SwarmNode, SwarmState, SwarmView};
 use skep_agent::host::Fault;
 use skep_base::words::count;
-use skep_engine::{Engine, Error, Local};
+use skep_docker::MemberState;
+use skep_engine::{Engine, Error};
 use skep_inventory::model::Role;
 use skep_plan::cluster::Holdings;
 use skep_plan::cluster::membership::{is_manager, is_ready, kept, role};
@@ -36,7 +37,7 @@ impl Attempt<'_> {
         self.managers_decide_without(&manager, node_id).await?;
         let Some(record) = manager.record(node_id).await? else { return Ok(()) };
         retire(&manager, &record).await?;
-        Ok(manager.remove_node(node_id, record.state != "down").await?)
+        Ok(manager.remove_node(node_id, record.state != MemberState::Down).await?)
     }
 
     /// Ends a swarm: its last member leaves. Fails if the swarm has other members, or holds more than `agreed`.
@@ -50,8 +51,9 @@ impl Attempt<'_> {
             return Ok(None);
         }
         let (nodes, holdings) = (self.own.nodes().await?, self.own.holdings().await?);
-        if local.cluster != swarm {
-            let cause = format!("{} is now in another swarm, {}", self.node, local.cluster);
+        let now = local.cluster.as_ref().map_or("", |cluster| &cluster.id);
+        if now != swarm {
+            let cause = format!("{} is now in another swarm, {now}", self.node);
             return Err(Fault::new("swarm", cause).into());
         }
         // The plan has checked this, but that may be minutes ago.
@@ -79,8 +81,8 @@ async fn retire(manager: &Engine, record: &SwarmNode) -> Result<(), Error> {
     Ok(())
 }
 
-fn receipt(record: &SwarmNode, local: &Local) -> SwarmReceipt {
+fn receipt(record: &SwarmNode, local: &SwarmView) -> SwarmReceipt {
     let (labels, availability) = kept(record);
-    let advertise = [&local.addr, &record.addr].into_iter().find_map(|addr| addr.parse().ok());
+    let advertise = [&local.node_addr, &record.addr].into_iter().find_map(|addr| addr.parse().ok());
     SwarmReceipt::Left { role: role(record), advertise, labels, availability }
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_agent::facts::SwarmNode;
+use skep_docker::MemberState;
 use skep_engine::Engine;
 use skep_plan::cluster::membership::is_manager;
 use skep_plan::cluster::quorum::quorum;
@@ -48,7 +49,7 @@ impl Attempt<'_> {
         let label = labelled_name(record);
         match self.swarm.sessions.keys().find(|name| Some(&name.0) == label) {
             Some(name) => matches!(timeout(ANSWERS, self.swarm.manages(name)).await, Ok(Some(_))),
-            None => record.state == "ready",
+            None => record.state == MemberState::Ready,
         }
     }
 }

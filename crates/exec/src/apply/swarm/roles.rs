@@ -23,7 +23,7 @@ impl Attempt<'_> {
     pub(super) async fn promote(self, node_id: &str) -> Result<SwarmReceipt, StepError> {
         let manager = self.manager().await?;
         if !self.again {
-            self.swarm.may_be_promoted(self.node, &self.own.local().await?.addr).await?;
+            self.swarm.may_be_promoted(self.node, &self.own.local().await?.node_addr).await?;
         }
         let before = manager.set_role(node_id, Role::Manager).await?;
         self.swarm.managers.lock().await.insert(self.node.clone());
@@ -64,8 +64,10 @@ impl Attempt<'_> {
         if let Some(known) = self.swarm.addresses.lock().await.get(self.node) {
             return Ok(Some(*known));
         }
-        let known =
-            [Some(self.own.local().await?.addr), manager.record(node_id).await?.map(|record| record.addr)];
+        let known = [
+            Some(self.own.local().await?.node_addr),
+            manager.record(node_id).await?.map(|record| record.addr),
+        ];
         let mut addresses = known.into_iter().flatten().filter_map(|addr| addr.parse().ok());
         let address = addresses.find(|address: &IpAddr| !address.is_unspecified());
         self.swarm.addresses.lock().await.extend(address.map(|address| (self.node.clone(), address)));

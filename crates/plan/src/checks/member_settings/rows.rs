@@ -10,6 +10,7 @@ use std::net::IpAddr;
 use skep_agent::facts::engine::DATA_PATH_PORT;
 use skep_agent::facts::links::is_dockers_bridge;
 use skep_base::words::list;
+use skep_docker::Availability;
 use skep_inventory::model::{Inventory, Node, Role};
 
 use super::{JoinOptions, MemberSettings, common};
@@ -224,7 +225,7 @@ fn availability_value(members: &MemberSettings<'_>) -> Option<String> {
     let records = members.cluster?.nodes.as_ref().ok()?;
     let of_managers = records.iter().filter(|record| is_manager(record));
     let availability = common(of_managers.map(|record| crate::cluster::membership::kept(record).1))?;
-    (availability == "drain").then(|| "drain for all managers".to_owned())
+    (availability == Availability::Drain).then(|| "drain for all managers".to_owned())
 }
 
 fn availability(members: &MemberSettings<'_>, Newcomer { node, .. }: &Newcomer<'_>) -> Option<Verdict> {

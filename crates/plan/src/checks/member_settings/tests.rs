@@ -1,6 +1,7 @@
 //! Each row, for a swarm of n1 and n2 that gets n3.
 
 use skep_agent::facts::inspection::network::Route;
+use skep_docker::Availability;
 use skep_inventory::model::Role;
 
 use super::*;
@@ -133,7 +134,7 @@ fn what_skep_does_not_carry_over_is_named() {
     pool.facts_mut("n3").surroundings.routes.push(route([10, 0, 1, 0], 24, "wg0"));
     assert!(said(&pool).contains("may hide 10.0.1.0/24 at wg0"), "{}", said(&pool));
 
-    let mut drained = know(world(), "id-n1", |record| record.availability = "drain".to_owned());
+    let mut drained = know(world(), "id-n1", |record| record.availability = Availability::Drain);
     drained.node_mut("n2").role = Role::Manager;
     drained.node_mut("n3").role = Role::Manager;
     assert_eq!(said(&drained), "all managers are drained, but n3 will run tasks");

@@ -1,3 +1,5 @@
+use skep_docker::{Availability, MemberRole, Reachability};
+
 use crate::cluster::health::*;
 use crate::world::{World, down, lead, record};
 
@@ -49,17 +51,17 @@ fn what_is_not_as_planned_is_found() {
         (
             "a worker should be a manager",
             |nodes| {
-                nodes[2].role = "worker".to_owned();
+                nodes[2].role = MemberRole::Worker;
                 nodes[2].reachability = None;
             },
             &["stops if another manager fails", "n3 is a worker, not a manager"],
         ),
         (
             "the raft store cannot be reached",
-            |nodes| nodes[1].reachability = Some("unreachable".to_owned()),
+            |nodes| nodes[1].reachability = Some(Reachability::Unreachable),
             &["stops if another manager fails", "the other managers see n2 as unreachable"],
         ),
-        ("a drained node is the user's wish", |nodes| nodes[3].availability = "drain".to_owned(), &[]),
+        ("a drained node is the user's wish", |nodes| nodes[3].availability = Availability::Drain, &[]),
         (
             "a member that the inventory lacks is none of its business",
             |nodes| nodes.push(record("stranger", Role::Worker, "192.168.2.99".parse().unwrap())),

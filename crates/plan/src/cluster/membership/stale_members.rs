@@ -2,6 +2,7 @@
 //! joins that were interrupted.
 
 use skep_agent::facts::SwarmNode;
+use skep_docker::MemberState;
 use skep_inventory::model::NodeName;
 
 use crate::cluster::membership::{Membership, NodeStanding, is_manager, is_ready};
@@ -43,7 +44,7 @@ impl Membership {
     /// Whether a record that no node has now must be an old record of this host.
     fn is_past(&self, name: &NodeName, record: &SwarmNode) -> bool {
         let is_past = || match is_labelled(record, name) {
-            true => record.state == "down" || self.has_address(name, record),
+            true => record.state == MemberState::Down || self.has_address(name, record),
             false => self.is_left_by_join(name, record) || self.is_dead_manager_at(name, record),
         };
         self.is_not_its_own(name, record) && is_past()
@@ -69,7 +70,10 @@ impl Membership {
     /// again by hand, or has got a new card and a new name at once. Two managers never share an address.
     fn is_dead_manager_at(&self, name: &NodeName, record: &SwarmNode) -> bool {
         let is_unknown = self.standings.keys().all(|other| !is_labelled(record, other));
-        is_unknown && record.state == "down" && is_manager(record) && self.has_address(name, record)
+        is_unknown
+            && record.state == MemberState::Down
+            && is_manager(record)
+            && self.has_address(name, record)
     }
 
     /// Whether a record comes from a join by hand, or from one that was interrupted: skep sets the label only after the

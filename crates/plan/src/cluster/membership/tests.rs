@@ -1,7 +1,7 @@
 use skep_agent::facts::engine::log::LogEnd;
 use skep_agent::facts::{Engine, SwarmState};
+use skep_docker::{MemberState, NODE_LABEL, Reachability};
 
-use crate::cluster::NODE_LABEL;
 use crate::cluster::membership::*;
 use crate::world::{World, down, outside, record, running};
 
@@ -187,7 +187,7 @@ fn a_host_set_up_anew_leaves_a_ghost() {
         assert!(ghosts(&world).is_empty(), "what cannot be asked keeps its record: {world:?}");
     }
     assert!(ghosts(&outside.off("n3")).is_empty(), "a host that is off keeps its record");
-    records[3].state = "ready".to_owned();
+    records[3].state = MemberState::Ready;
     let unnoticed = world.clone().roster("c1", Some("home"), records.clone());
     assert_eq!(
         ghosts(&unnoticed),
@@ -230,7 +230,7 @@ fn an_interrupted_join_leaves_a_ghost() {
     assert_eq!(ghosts(|_| ()), 1, "n3 has another node ID now");
     assert_eq!(ghosts(|left| left.hostname = "vm".to_owned()), 0, "a virtual machine behind n3");
     assert_eq!(ghosts(|left| left.addr = "192.168.2.99".to_owned()), 0, "another machine");
-    assert_eq!(ghosts(|left| left.reachability = Some("reachable".to_owned())), 0, "a working manager");
+    assert_eq!(ghosts(|left| left.reachability = Some(Reachability::Reachable)), 0, "a working manager");
 }
 
 #[test]
@@ -282,9 +282,9 @@ fn a_swarm_is_at_rest_when_all_whose_engines_work_are_said_to() {
         change(&mut records[2]);
         unsettled_nodes(world.roster("c1", Some("home"), records))
     };
-    assert_eq!(records(|record| record.state = "unknown".into()), ["n1".into(), "n3".into()]);
+    assert_eq!(records(|record| record.state = MemberState::Unknown), ["n1".into(), "n3".into()]);
     let unheard = |record: &mut SwarmNode| {
-        record.reachability = record.reachability.take().map(|_| "unreachable".to_owned());
+        record.reachability = record.reachability.take().map(|_| Reachability::Unreachable);
     };
     assert_eq!(records(unheard), ["n1".into()]);
 

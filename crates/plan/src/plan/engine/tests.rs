@@ -6,6 +6,7 @@ use skep_agent::facts::Engine;
 use skep_agent::facts::Support::{BuiltIn, Missing};
 use skep_agent::resource::iptables::{self, Backend};
 use skep_agent::resource::{Key, Observed, hold, packages, repository, unit};
+use skep_docker::{Availability, MemberState, Reachability};
 use skep_inventory::model::{EngineSource, NodeName, Proxy, Repository, RepositoryKey, Role};
 
 use crate::cluster::{AVAILABILITY_LABEL, Finding};
@@ -356,7 +357,7 @@ fn members_are_drained_replaced_and_available_again_one_after_another() {
 
 #[test]
 fn a_node_that_its_user_drained_stays_drained() {
-    let world = know(swarm(), "id-n4", |node| node.availability = "drain".to_owned());
+    let world = know(swarm(), "id-n4", |node| node.availability = Availability::Drain);
     assert_eq!(turns(&plan(&world))[9..], ["n4 drain", "n4 remove"]);
     assert!(!turns(&plan(&world)).contains(&"n4 make available".to_owned()));
 }
@@ -364,7 +365,7 @@ fn a_node_that_its_user_drained_stays_drained() {
 #[test]
 fn what_a_killed_run_left_drained_gets_its_tasks_back() {
     let left = |node: &mut skep_agent::facts::SwarmNode| {
-        node.availability = "drain".to_owned();
+        node.availability = Availability::Drain;
         node.labels.insert(AVAILABILITY_LABEL.to_owned(), "active".to_owned());
     };
     // The run was killed before the engine was replaced, or afterwards, or the engine is not to be replaced.
@@ -396,8 +397,8 @@ fn what_a_killed_run_left_drained_gets_its_tasks_back() {
 #[test]
 fn an_engine_that_the_quorum_needs_keeps_running() {
     let world = know(swarm(), "id-n2", |node| {
-        node.state = "down".to_owned();
-        node.reachability = Some("unreachable".to_owned());
+        node.state = MemberState::Down;
+        node.reachability = Some(Reachability::Unreachable);
     });
     // Other changes do not restart the engine either.
     let plan = plan(&without_nftables(world.off("n2")));

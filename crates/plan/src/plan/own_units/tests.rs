@@ -20,8 +20,8 @@ const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 2, 50);
 fn world() -> World {
     let world = World::new("home").manager("n1").worker("n2").worker("n3");
     let mut world = world.swarm("c1", Some("home"), &[("n1", Manager), ("n2", Worker)]);
-    world.inventory.swarm.firewall = Some(Firewall::default());
-    world.inventory.swarm.floating = vec![Floating {
+    world.inventory.firewall = Some(Firewall::default());
+    world.inventory.floating = vec![Floating {
         name: "home".to_owned(),
         place: Position { line: 7, column: 21 },
         address: ADDRESS,
@@ -79,7 +79,7 @@ fn both_are_set_up_once_and_removed_with_their_keys() {
     assert_eq!(nodes(&world(), PhaseName::Floating), ["n1", "n2"]);
     let mut world = applied(world());
     assert!(nodes(&world, PhaseName::Firewall).is_empty() && nodes(&world, PhaseName::Floating).is_empty());
-    (world.inventory.swarm.firewall, world.inventory.swarm.floating) = Default::default();
+    (world.inventory.firewall, world.inventory.floating) = Default::default();
     for (name, host) in on_settled_hosts(world.clone()).hosts {
         let packages = host.observed.into_iter().filter(|(key, _)| matches!(key, Key::Packages(_)));
         world.host_mut(&name.0).observed.extend(packages);
@@ -113,7 +113,7 @@ fn addresses_that_may_move_to_another_machine_are_not_admitted() {
 fn old_addresses_are_named() {
     let mut world = applied(world());
     assert_eq!(floating::outdated(&world.view()), None);
-    world.inventory.swarm.floating[0].address = Ipv4Addr::new(192, 168, 2, 52);
+    world.inventory.floating[0].address = Ipv4Addr::new(192, 168, 2, 52);
     assert_eq!(floating::outdated(&world.view()).unwrap().nodes.len(), 2);
     assert!(
         make(&world.off("n2").view()).warnings.iter().any(|it| it.message.contains("the keepalived of n2"))
@@ -166,7 +166,7 @@ fn nfs_follows_the_clients_and_stays_open_for_a_name() {
 fn a_bridge_of_the_user_is_not_taken_for_one_of_docker() {
     let mut world = world();
     let limits = vec![Limit { ports: 80..=81, protocols: &["tcp"], from: vec!["fd00::/8".parse().unwrap()] }];
-    world.inventory.swarm.firewall = Some(Firewall { limits });
+    world.inventory.firewall = Some(Firewall { limits });
     world.facts_mut("n1").network[0].name = "br-lan".to_owned();
     let rules = rules(&world);
     assert!(rules.contains(r#"iifname "br-*" iifname != "br-lan" accept"#), "{rules}");
@@ -185,7 +185,7 @@ fn the_keepalived_of_the_user_keeps_its_peers() {
 fn what_cannot_work_is_refused_with_its_place() {
     let at = |address: &str| {
         let mut world = world();
-        world.inventory.swarm.floating[0].address = address.parse().unwrap();
+        world.inventory.floating[0].address = address.parse().unwrap();
         world
     };
     let mut old_kernel = world();

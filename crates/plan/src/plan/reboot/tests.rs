@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use skep_agent::facts::{Support, SwarmNode};
 use skep_agent::resource::boot::{self, BootSettings, Loader};
 use skep_agent::resource::{Key, Observed};
+use skep_docker::{Availability, MemberState, Reachability};
 use skep_inventory::model::{NodeName, RebootPolicy, Role};
 
 use crate::cluster::AVAILABILITY_LABEL;
@@ -138,8 +139,8 @@ fn hosts_in_no_swarm_are_just_rebooted() {
 #[test]
 fn managers_that_the_quorum_needs_stay_up_and_locked_ones_are_named() {
     let mut world = know(swarm(&ALL), "id-n2", |node| {
-        node.state = "down".to_owned();
-        node.reachability = Some("unreachable".to_owned());
+        node.state = MemberState::Down;
+        node.reachability = Some(Reachability::Unreachable);
     });
     world.choices.reboot = true;
     let rebooted = |plan: &Plan| -> Vec<_> {
@@ -180,7 +181,7 @@ fn the_only_manager_is_rebooted_with_a_warning() {
 #[test]
 fn what_a_killed_run_left_drained_gets_its_tasks_back_once() {
     let drained = |node: &mut SwarmNode| {
-        node.availability = "drain".to_owned();
+        node.availability = Availability::Drain;
         node.labels.insert(AVAILABILITY_LABEL.to_owned(), "active".to_owned());
     };
     let mut before = know(swarm(&["n4"]), "id-n4", drained);
@@ -191,7 +192,7 @@ fn what_a_killed_run_left_drained_gets_its_tasks_back_once() {
     let after = know(swarm(&[]), "id-n4", drained);
     assert_eq!(turns(&plan(&after)), ["engine n4 make available"]);
     // A node that its user drained stays drained.
-    let mut users = know(swarm(&["n4"]), "id-n4", |node| node.availability = "drain".to_owned());
+    let mut users = know(swarm(&["n4"]), "id-n4", |node| node.availability = Availability::Drain);
     users.choices.reboot = true;
     assert!(!turns(&plan(&users)).iter().any(|turn| turn.contains("make available")));
 }
@@ -310,7 +311,7 @@ fn named_nodes_reboot_with_the_leader_last_or_not_at_all() {
     assert_eq!(turns(&named(&swarm(&[]), ["n1", "n4"])), [turn("n4"), turn("n1")].concat());
 
     let short =
-        know(swarm(&[]), "id-n2", |node| node.reachability = Some("unreachable".to_owned())).off("n2");
+        know(swarm(&[]), "id-n2", |node| node.reachability = Some(Reachability::Unreachable)).off("n2");
     for (nodes, why) in [(["n3", "n4"], "2 of 3 managers answer"), (["n2", "n4"], "cannot reboot it")] {
         let plan = named(&short, nodes);
         assert!(plan.is_empty() && plan.refusals[0].message.contains(why), "{plan:?}");

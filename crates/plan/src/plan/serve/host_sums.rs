@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use skep_agent::resource::file::sha256;
 use skep_inventory::SecretSource;
-use skep_inventory::model::{Inventory, Node, Placed, Share, Swarm};
+use skep_inventory::model::{Inventory, Node, Placed, Share};
 use skep_inventory::notify::{AddressSource, Notify, Target};
 
 /// A sum for each section, and for each entry of `files`. They are the same on every computer.
@@ -23,24 +23,17 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         backup,
         serve,
         notify,
-        path: _,
-        name: _,
-        stacks: _,
-        hooks: _,
-    } = inventory;
-    let Swarm {
         authorities,
         floating,
         firewall,
         hardware,
         projects,
         accepted: _,
-        address_pool: _,
-        subnet_size: _,
-        task_history: _,
-        keep_images: _,
-        one_writer: _,
-    } = swarm;
+        path: _,
+        name: _,
+        stacks: _,
+        hooks: _,
+    } = inventory;
     let nodes = nodes.iter().map(|node| {
         let Node {
             name,

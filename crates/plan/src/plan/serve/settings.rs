@@ -77,9 +77,8 @@ impl Settings {
             policy: policy.clone(),
             host_sums,
             watches: watches(inventory),
-            layout: (!policy.images.is_empty()
-                || (policy.page.is_some() && !inventory.floating().is_empty()))
-            .then(|| Layout::of(inventory)),
+            layout: (!policy.images.is_empty() || (policy.page.is_some() && !inventory.floating.is_empty()))
+                .then(|| Layout::of(inventory)),
             keep_images: inventory.swarm.keep_images,
             proxy: Some(inventory.engine.proxy.clone())
                 .filter(|proxy| proxy.http.is_some() || proxy.https.is_some()),

@@ -11,7 +11,7 @@ use SwarmAction::*;
 use serde::{Deserialize, Serialize};
 use skep_agent::resource::Effect;
 use skep_base::words::count;
-use skep_docker::AWAY;
+use skep_docker::{AWAY, Availability};
 use skep_inventory::model::{NodeName, Role};
 
 use super::SwarmReceipt;
@@ -103,8 +103,8 @@ pub enum SwarmAction {
         node_id: String,
         /// Its name in the inventory.
         name: String,
-        /// `active` or `drain`.
-        availability: String,
+        /// What it gets.
+        availability: Availability,
     },
     /// Stops the tasks of all nodes, for example before all hosts are switched off.
     PauseTasks,
@@ -207,8 +207,8 @@ impl SwarmAction {
                 format!("remove the member {name} ({node_id}), which is not in the inventory")
             }
             Drain { .. } => "drain: its tasks move to other nodes".to_owned(),
-            SetAvailability { name, availability, .. } => match availability.as_str() {
-                "drain" => format!("drain {name}: its tasks move to other nodes"),
+            SetAvailability { name, availability, .. } => match availability {
+                Availability::Drain => format!("drain {name}: its tasks move to other nodes"),
                 _ => format!("let {name} run tasks again"),
             },
             Undrain { .. } => "make available again".to_owned(),
@@ -301,7 +301,9 @@ impl SwarmAction {
             Leave { .. } | Dissolve { .. } => undo.come_back(node, self, receipt),
             Label { .. } => undo.labels(node, self, receipt),
             Configure { task_history } => undo.task_history(node, *task_history, receipt),
-            SetAvailability { node_id, name, availability } => undo.availability(node_id, name, availability),
+            SetAvailability { node_id, name, availability } => {
+                undo.availability(node_id, name, *availability)
+            }
             KeepLabels { name, labels } => Ok(undo.kept_labels(name, labels)),
             Adopt { name } => undo.adoption(name),
             Rename { from, to } => undo.name(from, to),

@@ -1,6 +1,7 @@
 //! Joins, and repairs of members that do not agree with the managers on their role or membership.
 
 use skep_base::words::list;
+use skep_docker::MemberState;
 use skep_inventory::model::{Node, Role};
 
 use crate::checks::member_settings::Outcome;
@@ -140,7 +141,7 @@ impl Planner<'_> {
             let is_needed =
                 self.managers.total > 1 && self.managers.spare() == 0 && self.membership.answers(record);
             let is_explained = self.has_step(name) || self.membership.causes.contains_key(name);
-            if record.state == "down" && !is_needed && !is_explained {
+            if record.state == MemberState::Down && !is_needed && !is_explained {
                 self.plan
                     .steps
                     .push(Step::swarm(name, SwarmAction::RestartEngine { node_id: record.id.clone() }));
@@ -171,6 +172,7 @@ impl Planner<'_> {
 #[cfg(test)]
 mod tests {
     use skep_agent::facts::SwarmNode;
+    use skep_docker::{MemberRole, Reachability};
 
     use super::*;
     use crate::plan::swarm::steps::steps;
@@ -200,7 +202,7 @@ mod tests {
 
     #[test]
     fn a_demotion_that_came_half_way_is_repaired_by_a_new_join() {
-        let torn = |record| SwarmNode { reachability: Some("unreachable".to_owned()), ..record };
+        let torn = |record| SwarmNode { reachability: Some(Reachability::Unreachable), ..record };
         let expected = [
             "n4 leave the swarm and join again as worker, advertised at 192.168.2.4",
             "n4 label skep.node=n4",
@@ -217,7 +219,7 @@ mod tests {
     #[test]
     fn a_worker_whose_first_manager_is_gone_joins_again_to_become_one() {
         let mut world = world();
-        let worker = |record| SwarmNode { role: "worker".to_owned(), reachability: None, ..record };
+        let worker = |record| SwarmNode { role: MemberRole::Worker, reachability: None, ..record };
         for (through, expected) in [
             (None, "n3 promote"),
             (Some("192.168.2.1:2377"), "n3 promote"),

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::folders::labelled_volume;
 use skep_agent::facts::SwarmNode;
-use skep_docker::PROJECT_ON_NODE;
+use skep_docker::{NODE_LABEL, PROJECT_ON_NODE};
 use skep_inventory::hardware;
 use skep_inventory::model::Node;
 
 use crate::cluster::kept_labels::{self, Labels};
 use crate::cluster::membership::{NodeStanding, kept};
 use crate::cluster::volume_labels::Place;
-use crate::cluster::{ClusterView, NODE_LABEL, own_labels};
+use crate::cluster::{ClusterView, own_labels};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;

@@ -5,6 +5,7 @@
 
 use skep_agent::backup::folders::labelled_volume;
 use skep_agent::facts::SwarmNode;
+use skep_docker::MemberState;
 use skep_inventory::model::{Inventory, Node, NodeName};
 
 use crate::cluster::membership::{
@@ -77,7 +78,8 @@ pub fn after_restore(view: &ClusterView<'_>) -> Plan {
     let membership = view.membership();
     let Some(roster) = &membership.ours else { return Plan::default() };
     let has_no_data = |record: &&SwarmNode| record.labels.keys().all(|key| labelled_volume(key).is_none());
-    let dead = strangers(membership, roster).filter(|record| record.state == "down" && !is_manager(record));
+    let dead = strangers(membership, roster)
+        .filter(|record| record.state == MemberState::Down && !is_manager(record));
     let steps = dead.filter(has_no_data).filter_map(|record| {
         let name = labelled_name(record)?.clone();
         Some(Step::swarm(
@@ -116,7 +118,7 @@ pub(super) fn leaves(inventory: &Inventory, membership: &Membership, record: &Sw
     if labelled_name(record).is_some() {
         return !known && (is_manager(record) || role_differs(record));
     }
-    if record.state != "down" {
+    if record.state != MemberState::Down {
         return false;
     }
     if is_manager(record) {
@@ -130,11 +132,11 @@ pub(super) fn leaves(inventory: &Inventory, membership: &Membership, record: &Sw
 
 #[cfg(test)]
 mod tests {
+    use skep_docker::{MemberRole, NODE_LABEL};
     use skep_inventory::model::Role;
 
     use super::*;
     use crate::cluster::Choices;
-    use crate::cluster::NODE_LABEL;
     use crate::cluster::quorum::Managers;
     use crate::plan::Action;
     use crate::plan::swarm::steps::steps;
@@ -201,7 +203,7 @@ mod tests {
         let (mut world, nodes) = with(|old| old, &NODES);
         world.choices = Choices { limit: Some([NodeName::from("n1")].into()), ..Choices::default() };
         assert_eq!(planned(world, nodes).0, [""; 0], "outside the limit");
-        let worker = |old: SwarmNode| SwarmNode { role: "worker".to_owned(), reachability: None, ..old };
+        let worker = |old: SwarmNode| SwarmNode { role: MemberRole::Worker, reachability: None, ..old };
         let (world, nodes) = with(worker, &NODES);
         assert_eq!(planned(world, nodes), (vec![], 0), "a worker");
     }
@@ -218,7 +220,7 @@ mod tests {
         let left = |old: SwarmNode| SwarmNode { labels: Default::default(), reachability: None, ..down(old) };
         let (world, nodes) = with(left, &NODES);
         assert_eq!(planned(world, nodes), (vec!["remove old".to_owned()], 0));
-        let never_came = |old| SwarmNode { hostname: String::new(), role: "worker".to_owned(), ..left(old) };
+        let never_came = |old| SwarmNode { hostname: String::new(), role: MemberRole::Worker, ..left(old) };
         let (world, nodes) = with(never_came, &NODES);
         assert_eq!(planned(world, nodes), (vec!["remove old".to_owned()], 0));
     }
@@ -236,7 +238,7 @@ mod tests {
     fn the_old_record_of_a_manager_that_has_joined_again_does_not_vote_and_goes() {
         let twin = |old: SwarmNode| SwarmNode {
             labels: Default::default(),
-            state: "down".to_owned(),
+            state: MemberState::Down,
             addr: "192.168.2.3".to_owned(),
             ..old
         };

@@ -5,6 +5,7 @@ mod parity;
 use skep_agent::backup::folders::labelled_volume;
 use skep_agent::facts::SwarmNode;
 use skep_base::words::list;
+use skep_docker::{Availability, MemberState, NODE_LABEL};
 use skep_inventory::hardware;
 use skep_inventory::model::NodeName;
 
@@ -13,7 +14,7 @@ use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
 use crate::cluster::volume_labels::Place;
-use crate::cluster::{ClusterView, Finding, Holdings, NODE_LABEL, is_labelled, kept_labels, restoring};
+use crate::cluster::{ClusterView, Finding, Holdings, is_labelled, kept_labels, restoring};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
 
@@ -105,9 +106,9 @@ pub fn with_labels(view: &ClusterView<'_>, nodes: &[NodeName], after: LabelsAfte
 }
 
 /// The plan after which `nodes` have this availability: `active` or `drain`.
-pub fn availability(view: &ClusterView<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
+pub fn availability(view: &ClusterView<'_>, nodes: &[NodeName], wanted: Availability) -> Plan {
     if let Some(unfinished) = restoring::unfinished(view)
-        && wanted == "active"
+        && wanted == Availability::Active
     {
         return Plan::refused(vec![unfinished]);
     }
@@ -120,8 +121,8 @@ pub fn availability(view: &ClusterView<'_>, nodes: &[NodeName], wanted: &str) ->
                 "`skep status` shows the swarm, `skep up` lets nodes join it",
             ));
         };
-        let (node_id, availability) = (record.id.clone(), wanted.to_owned());
-        let action = SwarmAction::SetAvailability { node_id, name: name.0.clone(), availability };
+        let node_id = record.id.clone();
+        let action = SwarmAction::SetAvailability { node_id, name: name.0.clone(), availability: wanted };
         Ok((record.availability != wanted).then(|| Step::swarm(&via, action)))
     }))
 }
@@ -157,7 +158,9 @@ fn leave(membership: &Membership, managers: &mut Managers, name: &NodeName) -> R
             lose(record, Shift::Demote)?;
             Ok(Some(Step::swarm(name, SwarmAction::Leave { node_id: node_id.clone(), role: *role })))
         }
-        (NodeStanding::Unknown(_) | Outside, Some(record), Some(roster)) if record.state == "down" => {
+        (NodeStanding::Unknown(_) | Outside, Some(record), Some(roster))
+            if record.state == MemberState::Down =>
+        {
             lose(record, Shift::Forget)?;
             let (node_id, labels) = (record.id.clone(), kept(record).0);
             Ok(Some(Step::swarm(&roster.via, SwarmAction::Remove { node_id, name: name.0.clone(), labels })))

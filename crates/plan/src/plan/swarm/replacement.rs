@@ -2,6 +2,7 @@
 
 use skep_agent::backup::peers::Peer;
 use skep_agent::facts::SwarmNode;
+use skep_docker::MemberState;
 use skep_inventory::model::Node;
 
 use crate::cluster::membership::NodeStanding;
@@ -35,7 +36,7 @@ fn silent_holder(view: &ClusterView<'_>, Node { name, .. }: &Node) -> Option<Fin
 
 fn still_on(view: &ClusterView<'_>, node: &Node) -> Vec<Finding> {
     let is_on_elsewhere = |record: &&SwarmNode| {
-        is_labelled(record, &node.name) && record.state != "down" && record.addr != node.address
+        is_labelled(record, &node.name) && record.state != MemberState::Down && record.addr != node.address
     };
     let records = match view.hosts.contains_key(&node.name) {
         true => view.membership().rivals(&node.name),

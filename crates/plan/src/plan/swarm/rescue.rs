@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use skep_agent::resource::packages::version::is_older;
+use skep_docker::Availability;
 use skep_inventory::model::{NodeName, Role};
 
 use crate::cluster::backup::Manifest;
@@ -38,7 +39,7 @@ pub fn backup(view: &ClusterView<'_>) -> Plan {
     let has_volumes = |name: &NodeName| volume_labels::all_places(view).any(|(node, ..)| node == name.0);
     let rank = |name: &&NodeName| {
         let record = membership.record(name);
-        record.map(|record| (record.leader, record.availability == "active", has_volumes(name)))
+        record.map(|record| (record.leader, record.availability == Availability::Active, has_volumes(name)))
     };
     let Some(manager) = managers.min_by_key(rank) else {
         let message = format!("no manager of the swarm {} that skep reaches is ready", roster.cluster.id);
@@ -129,7 +130,7 @@ pub fn restore(view: &ClusterView<'_>, backup: &Manifest, locked: bool, node: &N
 /// Lets a restored swarm run its tasks.
 pub fn end_restore(view: &ClusterView<'_>) -> Plan {
     through_manager(view, |_, roster| {
-        let paused = roster.nodes.iter().filter(|record| kept(record).1 == "pause");
+        let paused = roster.nodes.iter().filter(|record| kept(record).1 == Availability::Pause);
         Ok(Some(SwarmAction::EndRestore { node_ids: paused.map(|record| record.id.clone()).collect() }))
     })
 }

@@ -1,6 +1,7 @@
 //! Promotions and demotions. A step is only planned if the managers keep their quorum.
 
 use skep_agent::facts::SwarmNode;
+use skep_docker::Availability;
 use skep_inventory::model::{Node, NodeName, Role};
 
 use crate::cluster::membership::{is_manager, is_reachable, is_ready, role, turn_to_go};
@@ -47,9 +48,9 @@ impl<'a> Planner<'a> {
         if manager {
             self.managers.shift(Shift::Forget, "remove the old record of", name)?;
         }
-        let had = &ghost.availability;
-        let is_paused_by_restore = had == "pause" && restoring::backup_time(self.view).is_some();
-        if had != "active" && !is_paused_by_restore {
+        let had = ghost.availability;
+        let is_paused_by_restore = had == Availability::Pause && restoring::backup_time(self.view).is_some();
+        if had != Availability::Active && !is_paused_by_restore {
             let message = format!(
                 "{name} had the availability {had} before it was reinstalled, and joins again as active"
             );

@@ -1,6 +1,7 @@
 //! Plans changes of the swarm's secrets: join tokens, root certificate, unlock key.
 
 use skep_agent::facts::SwarmNode;
+use skep_docker::MemberState;
 use skep_inventory::model::NodeName;
 
 use crate::cluster::health::Health;
@@ -17,7 +18,7 @@ pub fn new_tokens(view: &ClusterView<'_>) -> Plan {
 /// Replaces the root certificate. That only ends once every member has a new certificate, so no member may be off.
 pub fn new_root(view: &ClusterView<'_>) -> Plan {
     through_manager(view, |membership, roster| {
-        let off = named(membership, roster, |record| record.state != "ready");
+        let off = named(membership, roster, |record| record.state != MemberState::Ready);
         let (state, help) = match off.iter().all(|name| view.obstacles.contains_key(name)) {
             true => ("is not ready", "`skep status` shows why"),
             false => {

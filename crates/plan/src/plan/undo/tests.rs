@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::facts::{Engine, SwarmState};
 use skep_agent::resource::{Change, Key, Observed, Receipt, daemon, file, packages, sysctl, unit};
+use skep_docker::Availability;
 use skep_inventory::model::{NodeName, Role};
 
 use super::{PastAction, PastRun, PastStep, make};
@@ -455,7 +456,7 @@ fn an_undo_can_be_undone() {
             role,
             advertise: Some([192, 168, 2, 1].into()),
             labels: BTreeMap::from([("skep.node".to_owned(), node.to_owned())]),
-            availability: "active".to_owned(),
+            availability: Availability::Active,
         };
         (node, PhaseName::Swarm, PastAction::Swarm(action, Some(receipt)))
     };

@@ -5,12 +5,10 @@ use std::collections::BTreeMap;
 
 use skep_agent::facts::inspection::network::FilterKind;
 use skep_agent::resource::daemon::swarm;
-use skep_agent::resource::packages::version::is_older;
 use skep_base::words::list;
 
 use crate::checks::engines::fixed_in;
 use crate::cluster::{Finding, Host};
-use crate::rules::distribution::DOCKER_ENGINE;
 use crate::rules::engine_options::{Options, has_nftables};
 
 /// Major, minor and patch version.
@@ -114,17 +112,6 @@ pub fn faults(release: Release, host: Option<&Host>) -> impl Iterator<Item = (&'
 fn may_have_ufw(host: Option<&Host>) -> bool {
     let inspection = host.and_then(|host| host.facts.inspection.as_ref());
     inspection.is_none_or(|it| it.network.filters.iter().any(|filter| filter.kind == FilterKind::Ufw))
-}
-
-/// The advice that gives these hosts a version. A distribution offers only one.
-pub fn pin<'h>(version: &str, hosts: impl IntoIterator<Item = &'h Host>) -> String {
-    let installed: Option<Vec<_>> = hosts.into_iter().map(|host| host.installed(DOCKER_ENGINE)).collect();
-    let (source, flag) = match installed.filter(|all| !all.is_empty()) {
-        None => ("source: docker, ", " --replace-engine"),
-        Some(all) if all.iter().any(|has| is_older(version, has)) => ("", " --replace-engine"),
-        Some(_) => ("", ""),
-    };
-    format!("write `engine: {{{source}version: \"{version}\"}}`, and run `skep up{flag}`")
 }
 
 /// Whether a manager with this release can allocate an overlay network with an IPv6 subnet (moby issue 52469).

@@ -156,27 +156,11 @@ fn an_ssh_of_ones_own_may_read_other_files() {
 }
 
 #[test]
-fn without_ssh_the_first_word_counts() {
-    let user =
-        "Host p?\n  User root\n  HostName %h.lan%%1\n  UserKnownHostsFile \"/a b\" /c\n  IdentitiesOnly=yes # mine
-Host n1\n  Port 1\nHost *\n  User me\n  ProxyCommand nc %h \"%p\"\n  Port 2222\nInclude more\n";
-    let system = "Host *\n  ProxyJump late\n  User late\n  HashKnownHosts yes\n  ConnectTimeout 9\n";
-    let home = Home::with(&[(".ssh/config", user), ("system", system), (".ssh/more", "HostKeyAlias x\n")]);
-    let expected = OptionValues::parse(
-        "user root\nhostname pi.lan%1\nport 2222\nproxycommand nc %h \"%p\"\nuserknownhostsfile /a b /c
-identitiesonly yes\nhashknownhosts yes\nconnecttimeout 9\nhostkeyalias x\n",
-    );
-    assert_eq!(home.ask_without_ssh("pi"), Ok(expected));
+fn without_ssh_only_simple_files_are_read() {
     assert_eq!(Home::with(&[]).ask_without_ssh("Pi%eth0"), Ok(OptionValues::default()));
-}
-
-#[test]
-fn without_ssh_a_match_is_refused_by_name() {
-    for text in ["Match host pi\n  User root\n", "Host x\n  MATCH all\n", "Include ~/.ssh/more\n"] {
-        let home = Home::with(&[(".ssh/config", text), (".ssh/more", "Match exec true\n")]);
-        let why = home.ask_without_ssh("pi").unwrap_err();
-        assert!(why.contains(".ssh/") && why.ends_with("it has a `Match`"), "{why}");
-    }
+    assert_eq!(Home::with(&[(".ssh/config", "User x\n")]).ask_without_ssh("pi").ok(), said("user x\n"));
+    let why = Home::with(&[(".ssh/config", "Match host pi\n")]).ask_without_ssh("pi").unwrap_err();
+    assert!(why.ends_with(".ssh/config: only `ssh` understands a line"), "{why}");
 }
 
 #[test]

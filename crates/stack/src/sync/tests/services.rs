@@ -3,8 +3,7 @@ use std::fs;
 use serde_json::json;
 use skep_agent::host::Fault;
 use skep_agent::sync::folder::{FolderState, Found};
-use skep_docker::{Member, Service, SwarmSnapshot};
-use skep_plan::cluster::NODE_LABEL;
+use skep_docker::{Member, NODE_LABEL, Service, SwarmSnapshot};
 use tempfile::TempDir;
 
 use crate::convert::{Stack, convert};

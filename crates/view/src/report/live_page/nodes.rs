@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use skep_base::words::{size, small_size};
+use skep_docker::Availability;
 use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::Severity;
 use skep_plan::cluster::health::{Missing, NodeHealth};
@@ -43,11 +44,14 @@ fn member<'a>(overview: &Overview, node: &'a NodeHealth) -> Node<'a> {
     let key = node.name.clone().unwrap_or_else(|| NodeName(node.hostname.clone()));
     let subject = Subject::Node(key.clone());
     let problem = worst(overview, |problem| problem.subject == subject);
-    let (severity, state) = match () {
-        () if overview.outdated.is_some() => (Severity::Unknown, format!("was {}", state(node))),
-        () if !node.is_up() => (Severity::Error, state(node)),
-        () if node.availability != "active" => (Severity::Warning, node.availability.clone()),
-        () => (Severity::Ok, state(node)),
+    let (severity, state) = if overview.outdated.is_some() {
+        (Severity::Unknown, format!("was {}", state(node)))
+    } else if !node.is_up() {
+        (Severity::Error, state(node))
+    } else if node.availability != Availability::Active {
+        (Severity::Warning, node.availability.to_string())
+    } else {
+        (Severity::Ok, state(node))
     };
     let (id, name) = (format!("node-{}", node.node_id), display_name(node));
     Node { key, id, name, member: Some(node), sign: sign(severity.min(problem)), state }

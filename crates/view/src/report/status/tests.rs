@@ -1,3 +1,4 @@
+use skep_docker::{Availability, MemberState, Reachability};
 use skep_plan::cluster::quorum::Managers;
 use skep_watch::usage::Disk;
 
@@ -11,11 +12,11 @@ fn node(name: &str, role: Role) -> NodeHealth {
         node_id: format!("id-{name}"),
         hostname: "nanopi".to_owned(),
         role,
-        availability: "active".to_owned(),
-        state: "ready".to_owned(),
+        availability: Availability::Active,
+        state: MemberState::Ready,
         addr: format!("192.168.2.{number}"),
         leader: false,
-        reachability: (role == Role::Manager).then(|| "reachable".to_owned()),
+        reachability: (role == Role::Manager).then_some(Reachability::Reachable),
         labels: BTreeMap::from([(NODE_LABEL.to_owned(), name.to_owned())]),
         engine_version: "20.10.24".to_owned(),
         architecture: "aarch64".to_owned(),
@@ -23,8 +24,8 @@ fn node(name: &str, role: Role) -> NodeHealth {
 }
 
 fn down(node: NodeHealth) -> NodeHealth {
-    let reachability = node.reachability.as_ref().map(|_| "unreachable".to_owned());
-    NodeHealth { state: "down".to_owned(), reachability, ..node }
+    let reachability = node.reachability.as_ref().map(|_| Reachability::Unreachable);
+    NodeHealth { state: MemberState::Down, reachability, ..node }
 }
 
 /// The health of a swarm with these members. The first one that is up leads.
@@ -63,7 +64,7 @@ fn show(health: Health, surface: &Surface) -> String {
 fn troubled() -> Status {
     let mut nodes = managers(&["n1", "n2"]);
     nodes.push(down(node("n3", Role::Manager)));
-    nodes.push(NodeHealth { availability: "drain".to_owned(), ..node("n4", Role::Worker) });
+    nodes.push(NodeHealth { availability: Availability::Drain, ..node("n4", Role::Worker) });
     let mut labelled = node("n5", Role::Worker);
     labelled.labels.insert("disk".to_owned(), "ssd".to_owned());
     nodes.push(labelled);
@@ -180,14 +181,8 @@ fn no_text_of_a_host_steers_the_terminal() {
     let evil = "x\u{1b}[2J\u{7}\r\n\u{9b}1m".to_owned();
     let mut node = node("n1", Role::Worker);
     node.labels.insert(evil.clone(), evil.clone());
-    let node = NodeHealth {
-        name: None,
-        hostname: evil.clone(),
-        state: evil.clone(),
-        addr: evil.clone(),
-        engine_version: evil,
-        ..node
-    };
+    let node =
+        NodeHealth { name: None, hostname: evil.clone(), addr: evil.clone(), engine_version: evil, ..node };
     let text = show(health(vec![node]), &Surface::PLAIN);
     assert!(!text.contains(|c: char| c.is_control() && c != '\n'), "{text:?}");
 }

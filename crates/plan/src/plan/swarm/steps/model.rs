@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::facts::{SwarmNode, SwarmState};
+use skep_docker::MemberState;
 use skep_inventory::model::NodeName;
 use skep_inventory::model::Role::{self, Manager, Worker};
 
@@ -76,7 +77,7 @@ fn world(state: &State) -> World {
         };
         let mut records: Vec<SwarmNode> = state.iter().enumerate().filter_map(record).collect();
         // A manager that is off does not lead.
-        records.sort_by_key(|record| record.state != "ready");
+        records.sort_by_key(|record| record.state != MemberState::Ready);
         world = world.roster("c1", Some("home"), lead(records));
     }
     for (place, node) in state.iter().enumerate() {

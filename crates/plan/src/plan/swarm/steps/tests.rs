@@ -1,9 +1,10 @@
 use skep_agent::facts::{Engine, SwarmNode, SwarmState};
+use skep_docker::{Availability, MemberState, NODE_LABEL};
 
 use crate::plan::Action;
 use std::collections::BTreeMap;
 
-use crate::cluster::{AVAILABILITY_LABEL, Choices, NODE_LABEL};
+use crate::cluster::{AVAILABILITY_LABEL, Choices};
 use crate::plan::swarm::steps::*;
 use crate::world::{World, down, interface, lead, outside, record, running};
 
@@ -394,7 +395,7 @@ fn a_host_set_up_anew_takes_its_old_place() {
     let mut nodes = records(&world, THREE);
     let old = SwarmNode { id: "old".to_owned(), ..down(nodes[2].clone()) };
     nodes[2] = SwarmNode {
-        availability: "drain".to_owned(),
+        availability: Availability::Drain,
         labels: BTreeMap::from([
             (NODE_LABEL.to_owned(), "n3".to_owned()),
             ("disk".to_owned(), "ssd".to_owned()),
@@ -437,7 +438,7 @@ fn a_member_elsewhere_with_a_hosts_name_is_not_forgotten() {
     let member = plan(&world.clone().roster("c1", Some("home"), nodes.clone()));
     assert_findings("it is a member itself", &member.refusals, &[refusal]);
 
-    nodes[3].state = "down".to_owned();
+    nodes[3].state = MemberState::Down;
     let past = plan(&world.roster("c1", Some("home"), nodes));
     assert_findings("it moved", &past.refusals, &[]);
     assert_eq!(short(&past.steps), ["n4 forget elsewhere"]);
@@ -449,7 +450,7 @@ fn a_member_that_is_down_although_its_engine_runs_gets_a_restart() {
         let world = three();
         let records = records(&world, THREE).into_iter().map(|record| match record.id.strip_prefix("id-") {
             Some(name) if off.contains(&name) => down(record),
-            Some(name) if name == unheard => SwarmNode { state: "down".to_owned(), ..record },
+            Some(name) if name == unheard => SwarmNode { state: MemberState::Down, ..record },
             _ => record,
         });
         let records = records.collect();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_docker::Availability;
 use skep_inventory::model::{NodeName, Role};
 
 use super::{LOOK_AND_REPEAT, SwarmUndo, Undone};
@@ -100,7 +101,7 @@ impl SwarmUndo<'_> {
                 return Err(Finding::of(node, message, LOOK_AND_REPEAT));
             }
         };
-        if availability != "active" && availability != "drain" {
+        if !matches!(availability, Availability::Active | Availability::Drain) {
             let message = format!("{node} had the availability {availability}, and joins again as active");
             let help = format!("run `docker node update --availability {availability}` to restore it");
             self.findings.push(Finding::warning_of(node, message, help));

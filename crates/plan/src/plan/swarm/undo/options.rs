@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_docker::Availability;
 use skep_inventory::model::NodeName;
 
 use super::{SwarmUndo, Undone};
@@ -10,9 +11,10 @@ use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
 impl SwarmUndo<'_> {
     /// Lets a node run tasks again, or drains it again.
-    pub(crate) fn availability(&self, node_id: &str, name: &str, set: &str) -> Undone {
+    pub(crate) fn availability(&self, node_id: &str, name: &str, set: Availability) -> Undone {
         let record = self.membership.by_id(node_id).filter(|record| record.availability == set);
-        let availability = if set == "drain" { "active" } else { "drain" }.to_owned();
+        let availability =
+            if set == Availability::Drain { Availability::Active } else { Availability::Drain };
         let action =
             SwarmAction::SetAvailability { node_id: node_id.into(), name: name.into(), availability };
         Ok(Vec::from_iter(record.and(Some(action))))
