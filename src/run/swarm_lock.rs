@@ -71,7 +71,7 @@ async fn read_key(run: &Run<'_>) -> Result<SecretString, Failure> {
         let asks = ask::secret(run.common, &run.reporter);
         let asks = asks.ok_or_else(|| missing("cannot ask for the unlock key with `--json` or `--quiet`"))?;
         let typed = asks(Question { prompt: "Unlock key of the swarm: ".to_owned(), echo: false }).await;
-        typed.and_then(|typed| find_key(typed.expose_secret().as_bytes()))
+        find_key(typed.ok_or_else(|| missing("no unlock key was typed"))?.expose_secret().as_bytes())
     } else {
         let mut input = std::io::stdin().lock();
         if input.fill_buf().is_ok_and(<[u8]>::is_empty) {

@@ -9,6 +9,9 @@ use std::process::{Child, Command, Stdio};
 
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::pty::openpty;
+use nix::sys::signal::{Signal, kill};
+use nix::sys::termios::{LocalFlags, tcgetattr};
+use nix::unistd::Pid;
 
 use crate::support::sshd::{self, Sshd};
 
@@ -127,6 +130,26 @@ fn ctrl_c_at_a_question_ends_the_run() {
     // The terminal hands it over as a key.
     let seen = on_terminal(skep(&folder, &[]), &[("Passphrase of ", "\x03")]);
     assert!(seen.contains("stopped before anything was changed"), "{seen}");
+}
+
+#[test]
+fn a_signal_at_a_question_before_the_run_leaves_the_terminal_with_echo() {
+    let folder = tempfile::tempdir().unwrap();
+    let inventory = "nodes: {n1: {address: 127.0.0.1, port: 9, role: manager}}";
+    std::fs::write(folder.path().join("one.yml"), inventory).unwrap();
+    let pty = openpty(None, None).unwrap();
+    let (mut keyboard, terminal) = (File::from(pty.master), File::from(pty.slave));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_skep"));
+    command.current_dir(folder.path()).env("HOME", folder.path()).args(["-i", "one.yml", "swarm", "backup"]);
+    let end = || Stdio::from(terminal.try_clone().unwrap());
+    let mut child = command.stdin(end()).stdout(end()).stderr(end()).spawn().unwrap();
+    let mut prompt = [0; "Passphrase".len()];
+    keyboard.read_exact(&mut prompt).unwrap();
+    let echoes = || tcgetattr(&terminal).unwrap().local_flags.contains(LocalFlags::ECHO);
+    let did_echo = echoes();
+    kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM).unwrap();
+    assert!(!child.wait().unwrap().success());
+    assert_eq!((&prompt, did_echo, echoes()), (b"Passphrase", false, true));
 }
 
 #[test]

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-/// A file has another encoding, or is not text. Holds the length of the text before the first byte that does not fit.
+/// A file has another encoding, or is not text. Holds the number of the first line that shows this.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NotText(pub usize);
 
 impl fmt::Display for NotText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "is not UTF-8 text (from byte {} on)", self.0)
+        write!(f, "is not UTF-8 text (see line {})", self.0)
     }
 }
 
@@ -16,7 +16,8 @@ impl fmt::Display for NotText {
 pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
     let (text, _, has_errors) = encoding_rs::UTF_8.decode(&bytes);
     if has_errors {
-        return Err(NotText(text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default()));
+        let lines_before = text.lines().position(|line| line.contains(char::REPLACEMENT_CHARACTER));
+        return Err(NotText(lines_before.unwrap_or_default() + 1));
     }
     Ok(text.into_owned())
 }
@@ -34,8 +35,8 @@ mod tests {
         for bytes in cases {
             assert_eq!(decode(bytes).as_deref(), Ok("a: é😀\n"));
         }
-        assert_eq!(decode(b"a: \xe9".to_vec()), Err(NotText(3)));
+        assert_eq!(decode(b"a: 1\r\nb: \xe9".to_vec()), Err(NotText(2)));
         // Half of a second emoji follows the first one.
-        assert_eq!(decode(b"\xff\xfe\x3d\xd8\x00\xde\x3d\xd8".to_vec()), Err(NotText(4)));
+        assert_eq!(decode(b"\xff\xfe\x3d\xd8\x00\xde\x3d\xd8".to_vec()), Err(NotText(1)));
     }
 }

@@ -50,6 +50,7 @@ pub(crate) fn read_line(
     if IS_CALLED_OFF.load(Ordering::Relaxed) {
         return Ok(None);
     }
+    super::signals::guard_terminal();
     let raw = Raw::enter(terminal)?;
     write!(screen, "{prompt}")?;
     screen.flush()?;

@@ -76,7 +76,7 @@ fn what_is_no_text_is_refused() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("cluster.yml");
     std::fs::write(&path, b"nodes: \xff").expect("written");
-    assert!(load(&path).expect_err("not text").to_string().contains("not UTF-8 text (from byte 7 on)"));
+    assert!(load(&path).expect_err("not text").to_string().contains("not UTF-8 text (see line 1)"));
     std::fs::write(&path, " ".repeat(1024 * 1024 + 1)).expect("written");
     assert!(load(&path).expect_err("too long").to_string().contains("1048577 bytes"));
     assert!(load(folder.path()).expect_err("a folder").has_errors());

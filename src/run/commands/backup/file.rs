@@ -1,6 +1,6 @@
 //! The file of a backup: a tar archive, encrypted with age. `age -d FILE | tar x` unpacks it without skep.
 
-use std::io::{Cursor, Read, Write};
+use std::io::{Cursor, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
 use age::secrecy::{ExposeSecret, SecretString};
@@ -222,8 +222,13 @@ fn private_key(path: &Path) -> Result<Box<dyn Identity>, Failure> {
 pub(crate) fn ask(prompt: &str) -> Result<SecretString, Failure> {
     let answer = read_line(&std::io::stdin(), &mut std::io::stderr(), prompt, false);
     answer.ok().flatten().ok_or_else(|| {
-        Failure::usage("cannot ask for the passphrase without a terminal")
-            .help("use a key: `--recipient` for a backup, `--identity` for a restore")
+        let has_terminal = std::io::stdin().is_terminal();
+        let cause = if has_terminal {
+            "no passphrase was typed"
+        } else {
+            "cannot ask for the passphrase without a terminal"
+        };
+        Failure::usage(cause).help("use a key: `--recipient` for a backup, `--identity` for a restore")
     })
 }
 
