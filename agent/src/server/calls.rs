@@ -7,7 +7,7 @@ use crate::backup::{lost, old_copies, saved_projects, stored};
 use crate::call::Call;
 use crate::host::Host;
 
-/// Answers the call that has these arguments. None if there is no such call.
+/// Answers the call that has these arguments. Returns None for other arguments.
 pub(super) fn run(command: &str) -> Option<io::Result<()>> {
     Some(match command {
         data::Question::COMMAND => respond::<data::Question>(),

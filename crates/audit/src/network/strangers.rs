@@ -18,7 +18,8 @@ pub(crate) const STRANGERS: Check = Check {
 };
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let (has_firewall, outdated) = (case.inventory().firewall.is_some(), outdated(case.view));
+    let has_firewall = case.inventory().firewall.is_some();
+    let outdated = outdated(case.view);
     let tried = case.each(|subject| {
         let name = &subject.node.name;
         let open = case.reach?.open_to_strangers.get(name)?;
