@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use super::{Streams, data, release};
 use crate::backup::{lost, old_copies, saved_projects, stored};
 use crate::call::Call;
-use crate::host::Host;
+use crate::host::{Fault, Host};
 
 /// Answers the call that has these arguments. Returns None for other arguments.
 pub(super) fn run(command: &str) -> Option<io::Result<()>> {
@@ -24,6 +24,12 @@ fn respond<C: Call>() -> io::Result<()> {
     let mut streams = Streams::take()?;
     streams.hello()?;
     let call: C = serde_json::from_slice(io::read_to_string(streams.input)?.as_bytes())?;
-    let answer = call.answer(&Host::real()).map_err(|fault| io::Error::other(fault.to_string()))?;
+    let answer = call.answer(&Host::real()).map_err(with_help)?;
     streams.output.write_all(&serde_json::to_vec(&answer)?)
+}
+
+/// `skep` shows what a failed agent has printed.
+fn with_help(fault: Fault) -> io::Error {
+    let help = fault.help.as_ref().map(|help| format!("; {help}")).unwrap_or_default();
+    io::Error::other(format!("{fault}{help}"))
 }

@@ -70,9 +70,11 @@ impl FirstLoginRun<'_> {
         let lines = self.public_keys()?;
         self.tell("logging in with the image's password");
         let LoggedIn { session, target, by_image_password } = self.log_in().await?;
-        wizard::keep_presets(&session).await;
+        let kept = wizard::keep_presets(&session).await;
         self.tell("installing keys");
         keys::install(&session, self.node, &lines).await?;
+        // If the disk takes no files, the fault of the keys says more.
+        kept.map_err(|cause| Fault::new(self.node, cause).help("check that its SD card has room"))?;
         let target = match self.replace_root_password().await {
             // A wizard may still replace the keys, and then sets the password of the presets.
             true => Target { password: Some(self.image.clone()), ..target },

@@ -23,10 +23,16 @@ const WIZARD_LIMIT: Duration = Duration::from_secs(900);
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Copies the presets at once, because the wizard may remove them before the agent runs. The agent reports all failures later.
-pub(super) async fn keep_presets(session: &Session) {
-    let copy = format!("install -D -m 600 {MARKER} {KEPT_PRESETS}");
-    let _ = command::run(session, "the copy of the presets", &copy, b"").await;
+/// Copies the presets at once, because the wizard may remove them before the agent runs. Only root can read them. The next
+/// command notices a lost connection.
+pub(super) async fn keep_presets(session: &Session) -> Result<(), String> {
+    let copy = format!("[ $(id -u) != 0 ] || install -D -m 600 {MARKER} {KEPT_PRESETS} || [ ! -e {MARKER} ]");
+    match command::run(session, "the copy of the presets", &copy, b"").await {
+        Ok(output) if output.status.code.is_some_and(|code| code != 0) => {
+            Err(format!("cannot copy Armbian's presets to {KEPT_PRESETS}"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Waits until the wizard has worked through its presets. Meanwhile the connection may be lost. Presets can replace

@@ -43,11 +43,14 @@ impl Membership {
 
     /// Whether a record that no node has now must be an old record of this host.
     fn is_past(&self, name: &NodeName, record: &SwarmNode) -> bool {
-        let is_past = || match is_labelled(record, name) {
-            true => record.state == MemberState::Down || self.has_address(name, record),
-            false => self.is_left_by_join(name, record) || self.is_dead_manager_at(name, record),
-        };
-        self.is_not_its_own(name, record) && is_past()
+        if !self.is_not_its_own(name, record) {
+            return false;
+        }
+        if is_labelled(record, name) {
+            record.state == MemberState::Down || self.has_address(name, record)
+        } else {
+            self.is_left_by_join(name, record) || self.is_dead_manager_at(name, record)
+        }
     }
 
     /// Whether a host is known to have another node ID than this record, or none.
