@@ -6,6 +6,8 @@ use skep_agent::resource::packages::reach::Unreachable;
 use skep_agent::resource::{Change, Key};
 use skep_base::words::list;
 use skep_inventory::model::EngineSource;
+use skep_plan::cluster::NextCommand;
+use skep_plan::plan::is_kept_from_unattended;
 use skep_plan::rules::{distribution, on_host, or_ok};
 
 use super::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
@@ -57,9 +59,8 @@ pub(super) const UNATTENDED: Check = Check {
     explanation: "unattended-upgrades installs security updates at night, including those of the \
         distribution's engine. Each of these restarts the engine and the node's containers, on all nodes at \
         about the same time. The check reads apt's configuration (`APT::Periodic::Unattended-Upgrade`). It \
-        is a note if the engine comes from the distribution and is not on hold. unattended-upgrades does not \
-        change packages from Docker's repository. With `engine.hold: true` in the inventory, only `skep up` \
-        changes the engine.",
+        is a note if nothing excludes the distribution's engine. `skep up` does that, unless the inventory has \
+        `hold: false` or `source: keep`. unattended-upgrades does not change packages from Docker's repository.",
     examine: |case| case.each(unattended),
 };
 
@@ -222,16 +223,20 @@ fn unattended(subject: &InspectedHost<'_>) -> Option<Finding> {
                 .seen("/etc/apt/apt.conf.d", "no automatic upgrades of this engine"),
         );
     };
-    let held = engine.hold == Some(true) || inspected.held.iter().any(|name| name == distribution::ENGINE);
-    let seen = |finding: Finding| finding.seen(file, "APT::Periodic::Unattended-Upgrade");
-    Some(seen(if held {
-        Finding::ok("the engine is on hold, so it is not upgraded automatically")
-    } else {
+    let is_held = inspected.held.iter().any(|name| name == distribution::ENGINE);
+    let risk = || {
         Finding::note(
             "unattended-upgrades may restart the engine at night, on all nodes at about the same time",
         )
-        .remedy(format!("write `hold: true` under `engine` in {}", subject.inventory.path.display()))
-    }))
+    };
+    let finding = if is_held || is_kept_from_unattended(subject.host) {
+        Finding::ok("unattended-upgrades leaves the engine alone")
+    } else if engine.hold.unwrap_or(engine.source != EngineSource::Keep) {
+        risk().then_run(NextCommand::up("excludes the engine"))
+    } else {
+        risk().remedy(format!("write `hold: true` under `engine` in {}", subject.inventory.path.display()))
+    };
+    Some(finding.seen(file, "APT::Periodic::Unattended-Upgrade"))
 }
 
 #[cfg(test)]

@@ -70,7 +70,7 @@ pub use clones::{CopiedMembership, Repair, repairs};
 pub use clones::{KEYS, NEW_MACHINE_ID};
 pub use cut_off::{restart_cut_off, restart_originals};
 pub use engine::present::{is_engine_held, present_engine_source};
-pub use engine::{obstacles, package_problem};
+pub use engine::{is_kept_from_unattended, obstacles, package_problem};
 pub use first_login::{FirstLogin, first_logins, passwords_owed};
 pub use first_login::{password_note, password_that_stays};
 pub use hooks::CONTROLLER;

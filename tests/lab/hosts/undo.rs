@@ -165,7 +165,8 @@ fn a_run_that_added_a_node(bench: &Bench, three: &[(&str, &str)]) {
         .map(|event| format!("{} {}", event["event"].as_str().unwrap(), event["node"].as_str().unwrap()))
         .collect();
     // The members that stay are drained before and get their tasks back afterwards.
-    assert_eq!(restarts.len(), 3 * 6 + 2, "{restarts:?}");
+    // The new one loses two files.
+    assert_eq!(restarts.len(), 3 * 6 + 4, "{restarts:?}");
     for turn in restarts.chunks(2) {
         let node = turn[0].split(' ').next_back().unwrap();
         assert_eq!(turn, [format!("step_started {node}"), format!("step_done {node}")]);

@@ -134,13 +134,13 @@ fn upgrades_by_themselves() {
         })
     };
     let none = "ok n1: the engine is not upgraded automatically";
-    let held = "ok n1: the engine is on hold, so it is not upgraded automatically";
+    let held = "ok n1: unattended-upgrades leaves the engine alone";
     let note =
         "note n1: unattended-upgrades may restart the engine at night, on all nodes at about the same time";
     assert_eq!(single().all(&UNATTENDED), [none]);
     assert_eq!(on(single()).all(&UNATTENDED), [note]);
     assert_eq!(on(installed(&["docker-ce"])).all(&UNATTENDED), [none], "Docker's are left alone");
-    assert_eq!(hold(on(single()), Some(true)).all(&UNATTENDED), [held]);
+    assert_eq!(hold(on(single()), Some(true)).all(&UNATTENDED), [note], "until `skep up` has run");
     assert_eq!(holding(on(installed(&["docker.io"])), &["docker.io"]).all(&UNATTENDED), [held]);
     assert_eq!(single().host("n1", |host| host.observed.clear()).all(&UNATTENDED), [""; 0]);
 }

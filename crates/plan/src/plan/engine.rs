@@ -21,8 +21,11 @@ use crate::rules::distribution::{self, DOCKER, DOCKER_ENGINE, VERSIONED};
 /// The systemd unit of the engine.
 pub(super) const UNIT: &str = "docker.service";
 
-/// A host has this file while skep holds the engine's packages.
-pub(super) const NOT_UNATTENDED: &str = "/etc/apt/apt.conf.d/51skep-engine";
+/// The file that keeps unattended-upgrades from the engine.
+const NOT_UNATTENDED: &str = "/etc/apt/apt.conf.d/51skep-engine";
+
+/// Its first line, unless skep holds the engine's packages too.
+const NOT_HELD: &str = "// skep does not hold these packages, so `apt upgrade` still changes them.\n";
 
 /// The resources that a host's engine needs.
 #[derive(Debug, Default)]
@@ -50,7 +53,7 @@ pub(super) fn keys(inventory: &Inventory, texts: &Texts<'_>) -> Vec<Key> {
     let names = distribution::engines();
     let repository =
         (inventory.engine.source == EngineSource::Docker).then(|| Key::Repository(repository_key(inventory)));
-    let files = [not_unattended(false, texts), apt_proxy(&inventory.engine.proxy, texts)];
+    let files = [system_file(NOT_UNATTENDED, String::new()), apt_proxy(&inventory.engine.proxy, texts)];
     let always = [
         Key::Packages(names.clone().into()),
         Key::Hold(names),
@@ -174,8 +177,9 @@ fn add_packages(
     }
     part.repository = repository;
     // A hold that skep has made ends with the key that has asked for it.
-    let hold = engine.hold.or(host.text(NOT_UNATTENDED).map(|_| false));
-    part.kept = hold.map(|held| kept(held, source, &install, texts).into()).unwrap_or_default();
+    let hold = engine.hold.or(is_held_by_skep(host).then_some(false));
+    part.kept.extend(hold.map(|held| held_packages(held, source, &install)));
+    part.kept.push(not_unattended(inventory, source, texts));
     part.packages = Some(packages::Desired {
         install: owned(&install),
         versions,
@@ -312,27 +316,44 @@ fn repository_key(inventory: &Inventory) -> repository::Key {
     }
 }
 
-/// Holds the versions of packages, or releases them, both for apt and for unattended-upgrades.
-fn kept(held: bool, source: EngineSource, install: &[&str], texts: &Texts<'_>) -> [Resource; 2] {
+/// Whether skep has excluded the engine of a host from unattended-upgrades.
+pub fn is_kept_from_unattended(host: &Host) -> bool {
+    host.text(NOT_UNATTENDED).is_some()
+}
+
+/// Whether skep has put the engine's packages on hold.
+pub(super) fn is_held_by_skep(host: &Host) -> bool {
+    host.text(NOT_UNATTENDED).is_some_and(|text| !text.starts_with(NOT_HELD))
+}
+
+/// Holds the versions of packages, or releases them.
+fn held_packages(held: bool, source: EngineSource, install: &[&str]) -> Resource {
     let also: &[&str] = match source {
         EngineSource::Docker => DOCKER,
         _ => &[distribution::ENGINE, distribution::CLIENT, distribution::RUNTIME],
     };
-    let hold =
-        hold::Desired { asked: distribution::engines(), packages: owned(install), also: owned(also), held };
-    [Resource::Hold(hold), not_unattended(held, texts)]
+    Resource::Hold(hold::Desired {
+        asked: distribution::engines(),
+        packages: owned(install),
+        also: owned(also),
+        held,
+    })
 }
 
-/// Stops unattended-upgrades from upgrading the engine, because it sometimes leaves the engine stopped
-/// (docker/for-linux#813).
-fn not_unattended(held: bool, texts: &Texts<'_>) -> Resource {
+/// Stops unattended-upgrades from upgrading the engine. It would restart those of all nodes in one night, and it sometimes
+/// leaves one stopped (docker/for-linux#813).
+fn not_unattended(inventory: &Inventory, source: EngineSource, texts: &Texts<'_>) -> Resource {
     // unattended-upgrades expects regular expressions, which match from the start of a package name.
     let names = DOCKER.iter().chain(&[distribution::ENGINE, distribution::CLIENT, distribution::RUNTIME]);
     let names: Vec<_> = names.map(|name| name.replace('.', "\\.")).collect();
-    let text = if held {
-        texts.render("engine-not-unattended.conf.j2", json!({ "packages": names }))
-    } else {
-        String::new()
+    let list = || texts.render("engine-not-unattended.conf.j2", json!({ "packages": names }));
+    let text = match inventory.engine.hold {
+        Some(true) => list(),
+        // It does not change Docker's own packages.
+        None if source == EngineSource::Distro && inventory.engine.source != EngineSource::Keep => {
+            format!("{NOT_HELD}{}", list())
+        }
+        Some(false) | None => String::new(),
     };
     system_file(NOT_UNATTENDED, text)
 }

@@ -143,7 +143,7 @@ impl<'a> HostPurge<'a> {
 
     /// skep's file for unattended-upgrades shows that the hold is skep's, so this comes before its removal.
     fn release_engine(&self) -> Result<Vec<Step>, Problem> {
-        let is_held_by_skep = self.host.text(super::engine::NOT_UNATTENDED).is_some();
+        let is_held_by_skep = super::engine::is_held_by_skep(self.host);
         if !is_held_by_skep && self.packages.engine != EngineFate::Goes {
             return Ok(Vec::new());
         }

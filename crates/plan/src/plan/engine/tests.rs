@@ -86,7 +86,7 @@ fn plan(world: &World) -> Plan {
 
 /// The titles of all steps that are about the engine's packages and the swarm's members.
 fn engine_titles(plan: &Plan) -> Vec<String> {
-    let other = ["enable and start", "join as", "make the swarm", "label "];
+    let other = ["enable and start", "join as", "make the swarm", "label ", "51skep-engine"];
     titles(plan).into_iter().filter(|title| !other.iter().any(|words| title.contains(words))).collect()
 }
 
@@ -106,6 +106,19 @@ fn each_source_brings_its_own_packages() {
     assert_eq!(engine_titles(&distro), ["packages n1: install docker.io"]);
     let keep = plan(&host(Some(EngineSource::Keep), &[]));
     assert!(only(&keep.refusals).message.contains("has no Docker engine"), "{keep:?}");
+}
+
+#[test]
+fn unattended_upgrades_are_kept_from_the_engine_of_the_distribution() {
+    for (source, installed, is_written) in [
+        (None, &[][..], true),
+        (None, DISTROS, true),
+        (None, DOCKERS, false),
+        (Some(EngineSource::Keep), DISTROS, false),
+    ] {
+        let titles = titles(&plan(&host(source, installed)));
+        assert_eq!(titles.iter().any(|title| title.contains("51skep-engine")), is_written, "{titles:?}");
+    }
 }
 
 #[test]
