@@ -19,13 +19,11 @@ nodes:
 shares:
   shared:
     server: n1
-    path: /var/shared/folder
+    path: /srv/shared
     clients: [192.168.2.0/24]
-    # On n1 this becomes the line
-    # /var/shared/folder 192.168.2.0/24(rw,fsid=0,sync,crossmnt,no_subtree_check,all_squash,anonuid=1000,anongid=1000)
-    #   fsid=0      NFSv4 clients see this directory as the server's root, and mount `192.168.2.1:/`
-    #   crossmnt    file systems mounted below it are shared too
-    #   all_squash  every client acts as user 1000 of the server; programs that change the owner of files
-    #               (most databases) do not work here
-    options: [rw, fsid=0, sync, crossmnt, no_subtree_check, all_squash, anonuid=1000, anongid=1000]
+    # With all_squash, every client acts as user 1000 of the server. Programs that change the owner of files
+    # (most databases) do not work here.
+    options: [rw, sync, no_subtree_check, all_squash, anonuid=1000, anongid=1000]
     mount: {at: /mnt/shared}
+
+firewall: auto

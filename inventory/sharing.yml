@@ -14,7 +14,7 @@ shares:
   # A directory of n1.
   shared:
     server: n1
-    path: /var/shared/folder
+    path: /srv/shared
     clients: [192.168.2.0/24]
     options: [rw, sync, no_subtree_check, all_squash, anonuid=1000, anongid=1000]
     mount: {at: /mnt/shared}
@@ -22,7 +22,7 @@ shares:
   media: {from: "192.168.2.9:/volume1/media", mount: {at: /mnt/media}}
   films:
     from: //192.168.2.9/films
-    credentials: nas.credentials
+    # credentials: nas.credentials    # the lines `username=…` and `password=…`; keep this file out of git
     mount: {at: /mnt/films, options: [uid=1000, gid=1000]}
 
 # A volume plugin. It logs in with the keys of root on each node.

@@ -28,12 +28,11 @@ services:
     command: sh -c 'ls /archive; sleep infinity'
     volumes: ["archive:/archive:ro"]
 
-  # A database stays where its files are.
+  # skep keeps a database where its files are.
   database:
     <<: *service
     command: sh -c 'while date >> /data/log; do sleep 10; done'
     volumes: ["database:/data"]
-    deploy: {placement: {constraints: [node.labels.skep.node == n1]}}
 
 volumes:
   archive: {driver: sshfs, driver_opts: {sshcmd: "backup@192.168.2.8:/srv/archive"}}

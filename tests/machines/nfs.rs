@@ -12,7 +12,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![("on_machines_a_share_outlives_reboots_of_both_sides_and_no_container_starts_beside_it", share)]
 }
 
-/// As in `inventory/home.yml`, with the options of the share left open.
+/// A share of n1 with these options.
 pub(crate) fn shares(bench: &Bench, root: &str) -> String {
     format!(
         "shares:\n  shared:\n    server: n1\n    path: /var/shared/folder\n    clients: [{}]\n    \

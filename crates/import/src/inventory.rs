@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use skep_inventory::yaml::{Dialect, documents};
-use skep_inventory::{Surroundings, read};
+use skep_inventory::{Surroundings, read, without_empty_end};
 
 use crate::document::{Part, scalar};
 use crate::stack::Imported;
@@ -74,8 +74,9 @@ fn inserted(text: &str, entry: &str) -> Option<String> {
         |place: usize, added: String| Some(format!("{}{added}{}", text.get(..place)?, text.get(place..)?));
     let root = documents(text, Dialect::Edited).ok()?.into_iter().next()?;
     let Some(stacks) = root.entries().iter().find(|section| section.key == "stacks") else {
-        let end = if text.ends_with('\n') { "" } else { eol };
-        return Some(format!("{text}{end}{eol}stacks:{eol}  {entry}{eol}"));
+        let body = without_empty_end(text);
+        let end = if body.ends_with('\n') { "" } else { eol };
+        return at(body.len(), format!("{end}{eol}stacks:{eol}  {entry}{eol}"));
     };
     let (first, start) = (stacks.value.entries().first(), stacks.value.place.span.start);
     if text.get(start..)?.starts_with('{') {
@@ -96,6 +97,7 @@ mod tests {
         for (before, after) in [
             ("\n", format!("\n\nstacks:\n  {new}\n")),
             ("", format!("\n\nstacks:\n  {new}\n")),
+            ("\n---\n", format!("\n\nstacks:\n  {new}\n---\n")),
             ("\r\n", format!("\r\n\r\nstacks:\r\n  {new}\r\n")),
             ("\nstacks: {}\n", format!("\nstacks: {{{new}}}\n")),
             ("\nstacks: {a: {files: [a]}}\n", format!("\nstacks: {{{new}, a: {{files: [a]}}}}\n")),

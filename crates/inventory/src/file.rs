@@ -60,7 +60,8 @@ pub struct File {
     /// Addresses that move to a node whose service answers. Each key is a name of your choice.
     #[serde(default)]
     pub floating: Entries<super::floating::FloatingKeys>,
-    /// Whether the ports of the swarm and of NFS are closed to other machines. Default: false.
+    /// Whether the ports of the swarm and of NFS are closed to other machines. With `auto`, they stay open on a node
+    /// whose kernel has no nftables. Default: false.
     pub firewall: Option<Spot<super::firewall::FirewallKeys>>,
     /// The IDs of findings that you know and accept, as `skep audit` shows them in brackets. Default: none.
     #[serde(default)]

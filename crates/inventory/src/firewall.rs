@@ -7,12 +7,15 @@ use std::ops::RangeInclusive;
 use ipnet::IpNet;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
-use serde::de::{MapAccess, Visitor};
+use serde::de::{Error, MapAccess, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::located_value::{Entries, Spot};
 
-/// The key as it is written: `true`, `false`, or a mapping. None stands for `false`.
+/// The value for a firewall on each node whose kernel can have one.
+const AUTO: &str = "auto";
+
+/// The key as it is written: `true`, `false`, `auto`, or a mapping. None stands for `false`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct FirewallKeys(pub(super) Option<Limits>);
 
@@ -23,6 +26,8 @@ pub(super) struct Limits {
     /// Ports, each with the addresses and networks that may reach it: `8080`, `53/udp`, `9000-9100/tcp`. Nodes always may.
     #[serde(default)]
     pub(super) limit: Entries<Vec<Spot<String>>>,
+    #[serde(skip)]
+    pub(super) is_auto: bool,
 }
 
 impl<'de> Deserialize<'de> for FirewallKeys {
@@ -37,11 +42,18 @@ impl<'de> Visitor<'de> for KeysVisitor {
     type Value = FirewallKeys;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("`true`, `false`, or a mapping with `limit`")
+        f.write_str("`true`, `false`, `auto`, or a mapping with `limit`")
     }
 
     fn visit_bool<E>(self, is_on: bool) -> Result<FirewallKeys, E> {
         Ok(FirewallKeys(is_on.then(Limits::default)))
+    }
+
+    fn visit_str<E: Error>(self, word: &str) -> Result<FirewallKeys, E> {
+        match word {
+            AUTO => Ok(FirewallKeys(Some(Limits { is_auto: true, ..Limits::default() }))),
+            _ => Err(E::invalid_type(Unexpected::Str(word), &self)),
+        }
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<FirewallKeys, A::Error> {
@@ -55,7 +67,7 @@ impl JsonSchema for FirewallKeys {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        json_schema!({"anyOf": [{"type": "boolean"}, generator.subschema_for::<Limits>()]})
+        json_schema!({"anyOf": [{"type": "boolean"}, {"const": AUTO}, generator.subschema_for::<Limits>()]})
     }
 }
 
@@ -64,6 +76,8 @@ impl JsonSchema for FirewallKeys {
 pub struct Firewall {
     /// The ports that the user limits.
     pub limits: Vec<Limit>,
+    /// Whether a node goes without it if its kernel has no nftables.
+    pub is_auto: bool,
 }
 
 /// Ports that only some networks may reach.
@@ -112,9 +126,10 @@ impl Serialize for Firewall {
             _ => limit.numbers(),
         };
         let limits = self.limits.iter().map(|limit| (key(limit), serde_json::json!(limit.from)));
-        match self.limits.is_empty() {
-            true => serializer.serialize_bool(true),
-            false => serializer.collect_map([("limit", serde_json::Map::from_iter(limits))]),
+        match self.limits[..] {
+            [] if self.is_auto => serializer.serialize_str(AUTO),
+            [] => serializer.serialize_bool(true),
+            _ => serializer.collect_map([("limit", serde_json::Map::from_iter(limits))]),
         }
     }
 }

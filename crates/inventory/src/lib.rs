@@ -55,5 +55,5 @@ pub use load::{DEFAULT_PATH, Loaded, Surroundings, attach, load, load_alone, rea
 pub use located_value::{Entries, Spot};
 pub use model::Inventory;
 pub use nearest::nearest;
-pub use parse::{did_you_mean, suggestion};
+pub use parse::{did_you_mean, suggestion, without_empty_end};
 pub use secret::{SecretError, SecretSource};

@@ -50,7 +50,16 @@ fn is_over_limit(error: &Error) -> bool {
 }
 
 fn read_yaml(text: &str) -> Result<File, Error> {
-    serde_saphyr::from_str_with_options(text, options()).map(|Whole(file)| file)
+    serde_saphyr::from_str_with_options(without_empty_end(text), options()).map(|Whole(file)| file)
+}
+
+/// Some people end a file with `---`, which YAML takes for the start of a second document.
+pub fn without_empty_end(text: &str) -> &str {
+    let is_empty = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
+    match text.rsplit_once("\n---") {
+        Some((before, after)) if after.lines().all(is_empty) => &text[..=before.len()],
+        _ => text,
+    }
 }
 
 /// The limits of [`options`], for users.

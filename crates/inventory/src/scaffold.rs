@@ -53,14 +53,24 @@ pub fn header(name: &str) -> String {
     HEADER.replace("NAME", &scalar(name))
 }
 
+const SWARM: &str = "
+swarm:
+  # A new task waits until the old one has stopped writing to its files.
+  one_writer: true
+";
+
 const EXAMPLES: &str = "
 # A directory of one node, mounted on the others:
 # shares:
 #   shared:
 #     server: SERVER
-#     path: /var/shared/folder
+#     path: /srv/shared
 #     clients: [NETWORK]
+#     options: [rw, sync, no_subtree_check, all_squash, anonuid=1000, anongid=1000]
 #     mount: {at: /mnt/shared}
+
+# Only the nodes reach the ports of the swarm. SSH and the ports of your services stay open.
+firewall: auto
 
 engine:
   # Docker's default driver keeps all logs of containers, until the disk is full.
@@ -113,14 +123,14 @@ pub fn free_pool(hosts: &[HostArg]) -> Option<String> {
 }
 
 fn swarm(hosts: &[HostArg]) -> String {
-    let text = |pool| {
+    let pool = |pool| {
         format!(
-            "\n# Docker takes overlay networks from 10.0.0.0/8, where your hosts are. Use a free network:\n\
-             # it cannot be changed after the swarm is created.\n\
-             swarm: {{address_pool: [{pool}]}}\n"
+            "  # Docker takes overlay networks from 10.0.0.0/8, where your hosts are. Use a free network:\n  \
+             # it cannot be changed after the swarm is created.\n  \
+             address_pool: [{pool}]\n"
         )
     };
-    free_pool(hosts).map(text).unwrap_or_default()
+    format!("{SWARM}{}", free_pool(hosts).map(pool).unwrap_or_default())
 }
 
 /// The /24 of the first host, the likely home network.

@@ -45,7 +45,7 @@ impl Checker<'_> {
             }
             limits.push(Limit { from, ..limit });
         }
-        Some(Firewall { limits })
+        Some(Firewall { limits, is_auto: written.is_auto })
     }
 
     fn limit_network(&mut self, text: &Spot<String>) -> Option<IpNet> {

@@ -85,17 +85,13 @@ impl Checker<'_> {
     fn exported_path(&mut self, name: &Spot<String>, share: &file::Share) -> PathBuf {
         let Some(text) = &share.path else {
             let message = format!("the share `{}` has no path", name.value);
-            self.error(
-                name,
-                message,
-                "add `path:` with the directory to share, for example `/var/shared/folder`",
-            );
+            self.error(name, message, "add `path:` with the directory to share, for example `/srv/shared`");
             return PathBuf::new();
         };
         let path = self.node_path(text, "path");
         if path == Path::new("/") {
             let message = "sharing `/` would share the whole system, keys and passwords too";
-            self.error(text, message, "share a separate directory, for example `/var/shared/folder`");
+            self.error(text, message, "share a separate directory, for example `/srv/shared`");
         }
         path
     }

@@ -136,8 +136,18 @@ fn the_minimal_example_gets_every_default() {
 }
 
 #[test]
-fn the_home_example_is_the_seed() {
-    let inventory = example("home.yml").inventory;
+fn a_share_can_be_the_root_of_its_server() {
+    let text = "
+nodes: {n1: {address: n1, role: manager}, n2: {address: n2, role: worker}, n3: {address: n3, role: worker}}
+shares:
+  shared:
+    server: n1
+    path: /var/shared/folder
+    clients: [192.168.2.0/24]
+    options: [rw, fsid=0, sync, crossmnt, no_subtree_check, all_squash, anonuid=1000, anongid=1000]
+    mount: {at: /mnt/shared}
+";
+    let inventory = read_as_me("x.yml", text).expect("loads").inventory;
     let share = &inventory.shares[0];
     let line = format!("{} {}({})", share.path.display(), share.clients.join(" "), share.options.join(","));
     let seed = "/var/shared/folder 192.168.2.0/24\
@@ -166,9 +176,42 @@ fn the_sharing_example_has_each_way_to_share() {
         inventory.shares.iter().map(|share| (share.elsewhere.is_some(), share.is_smb())).collect();
     assert_eq!(ways, [(false, false), (true, false), (true, true)]);
     assert_eq!(inventory.plugins[0].name, "sshfs");
-    let [server, login] = inventory.files.as_slice() else { panic!("a file and a login") };
-    assert!(!server.credentials && login.credentials && login.files[0].text.is_none());
-    assert!(login.to.starts_with("/etc/skep/credentials") && login.on.len() == 3);
+    assert_eq!(inventory.files.len(), 1);
+}
+
+#[test]
+fn the_login_for_a_share_is_a_private_file_on_each_node() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let text = "nodes: {n1: {address: n1, role: manager}}\n\
+                shares: {films: {from: //nas/films, credentials: nas.credentials, mount: {at: /mnt/films}}}";
+    std::fs::write(folder.path().join("nas.credentials"), "username=me\npassword=mine\n").expect("written");
+    std::fs::write(folder.path().join("x.yml"), text).expect("written");
+    let inventory = load(&folder.path().join("x.yml")).expect("loads").inventory;
+    let [login] = inventory.files.as_slice() else { panic!("a login") };
+    assert!(login.credentials && login.files[0].text.is_none());
+    assert!(login.to.starts_with("/etc/skep/credentials") && login.on.len() == 1);
+}
+
+#[test]
+fn all_pages_and_examples_show_the_share_that_init_proposes() {
+    let hosts = ["192.168.2.1".parse().expect("a host")];
+    let proposed =
+        skep_inventory::scaffold::scaffold("home", &hosts).expect("an inventory").replace("\n# ", "\n");
+    let keys = |text: &str| {
+        let lines = text.split_once("\n  shared:\n").expect("the share").1.lines();
+        let own = lines.take_while(|line| line.starts_with("    ")).filter(|line| !line.contains('#'));
+        Vec::from_iter(own.map(str::to_owned))
+    };
+    assert_eq!(keys(&proposed).len(), 5);
+    for page in
+        ["README.md", "docs/first-hour.md", "docs/sharing.md", "inventory/home.yml", "inventory/sharing.yml"]
+    {
+        assert_eq!(
+            keys(&std::fs::read_to_string(root().join(page)).expect("a page")),
+            keys(&proposed),
+            "{page}"
+        );
+    }
 }
 
 #[test]

@@ -38,7 +38,10 @@ pub(super) fn wanted(
     members: &Members,
 ) -> Result<own_unit::Desired, Problem> {
     let Some(firewall) = inventory.firewall.as_ref() else { return Ok(absent()) };
-    if matches!(host.facts.kernel.options.get("NF_TABLES"), Some(Support::Missing | Support::ModuleMissing)) {
+    if lacks_nftables(host) && firewall.is_auto {
+        return Ok(absent());
+    }
+    if lacks_nftables(host) {
         let help = "boot a kernel that has it (Debian's and Armbian's current ones do), or remove `firewall`";
         return Err(Problem::new("its kernel lacks CONFIG_NF_TABLES, which `firewall` needs", help));
     }
@@ -58,6 +61,10 @@ pub(super) fn wanted(
     ];
     let check = include_str!("firewall/check.sh").replace("@LIMITED@", &Vec::from_iter(limited).join(" "));
     Ok(own_unit::Desired { files: files.into(), check, ..absent() })
+}
+
+fn lacks_nftables(host: &Host) -> bool {
+    matches!(host.facts.kernel.options.get("NF_TABLES"), Some(Support::Missing | Support::ModuleMissing))
 }
 
 fn absent() -> own_unit::Desired {
@@ -165,9 +172,12 @@ pub(super) fn admits_chosen(view: &ClusterView<'_>, members: &Members, change: &
 
 /// What the firewall leaves open.
 pub(super) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
-    if view.inventory.firewall.is_none() {
-        return Vec::new();
-    }
+    let Some(firewall) = &view.inventory.firewall else { return Vec::new() };
+    let without =
+        view.seen().filter(|(_, host)| firewall.is_auto && lacks_nftables(host)).map(|(node, _)| {
+            let statement = "it gets no firewall, because its kernel lacks CONFIG_NF_TABLES";
+            Finding::on_node(&node.name, statement, "boot a kernel that has it")
+        });
     let open = view.seen().filter_map(|(node, host)| {
         let client = nfs_clients(view.inventory, node, host).err().filter(|client| !is_everyone(client))?;
         let message = format!(
@@ -176,7 +186,7 @@ pub(super) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
         );
         Some(Finding::of(&node.name, message, "write the clients of its exports as addresses or networks"))
     });
-    open.collect()
+    without.chain(open).collect()
 }
 
 /// The steps after nodes have left the swarm for good: they lose their firewall, and the others close to them.
@@ -215,7 +225,8 @@ pub fn outdated(view: &ClusterView<'_>) -> Option<Finding> {
     };
     let differs = |(node, host): &(&Node, &Host)| {
         wanted(view.inventory, node, host, &members).map_or(true, |it| {
-            host.own_unit(NAME).is_some_and(|now| !now.runs || lasting(&now.files) != lasting(&it.files))
+            let is_off = |now: &own_unit::Observed| !now.runs && !it.files.is_empty();
+            host.own_unit(NAME).is_some_and(|now| is_off(now) || lasting(&now.files) != lasting(&it.files))
         })
     };
     // One that is off has a finding of its own.

@@ -166,7 +166,7 @@ fn nfs_follows_the_clients_and_stays_open_for_a_name() {
 fn a_bridge_of_the_user_is_not_taken_for_one_of_docker() {
     let mut world = world();
     let limits = vec![Limit { ports: 80..=81, protocols: &["tcp"], from: vec!["fd00::/8".parse().unwrap()] }];
-    world.inventory.firewall = Some(Firewall { limits });
+    world.inventory.firewall = Some(Firewall { limits, is_auto: false });
     world.facts_mut("n1").network[0].name = "br-lan".to_owned();
     let rules = rules(&world);
     assert!(rules.contains(r#"iifname "br-*" iifname != "br-lan" accept"#), "{rules}");
