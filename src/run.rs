@@ -21,6 +21,7 @@ pub(crate) mod options;
 mod planned;
 pub(crate) mod policy;
 pub(crate) mod rescue;
+pub(crate) mod secrets_in_git;
 mod settle;
 pub(crate) mod stack;
 mod stack_files;

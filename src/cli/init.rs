@@ -14,9 +14,9 @@ use skep_plan::cluster::open_hosts::FIRST_LOGIN;
 use skep_view::report::{Level, finding};
 
 use crate::run::commands::running_hosts;
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
+use crate::run::{exit, secrets_in_git};
 
 #[derive(Debug, Args)]
 pub(super) struct Init {
@@ -76,7 +76,7 @@ async fn from_running(common: &Common, host: &HostArg) -> Result<u8, Failure> {
     Ok(exit::OK)
 }
 
-/// Writes an inventory, and its schema beside it. With the schema, editors can complete and check the inventory without
+/// Writes an inventory, and its schema and a `.gitignore` beside it. With the schema, editors can complete and check the inventory without
 /// a network. Returns the path of the schema.
 pub(super) fn write(path: &Path, text: &str) -> Result<PathBuf, Failure> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(".".as_ref());
@@ -87,6 +87,7 @@ pub(super) fn write(path: &Path, text: &str) -> Result<PathBuf, Failure> {
     }
     let written = std::fs::create_dir_all(folder)
         .and_then(|()| atomic::replace(&schema_path, &schema::schema()))
+        .and_then(|()| secrets_in_git::ignore(folder))
         .and_then(|()| atomic::replace(path, text));
     written.map_err(|error| Failure::new(exit::FAILED, format!("{}: {error}", path.display())))?;
     Ok(schema_path)

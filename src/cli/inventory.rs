@@ -19,7 +19,7 @@ use crate::run::driver::managers;
 use crate::run::failure::Failure;
 use crate::run::options::{Common, node_name};
 use crate::run::stack::project::{converted, request};
-use crate::run::{exit, inputs, stack};
+use crate::run::{exit, inputs, secrets_in_git, stack};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Arguments {
@@ -89,7 +89,10 @@ fn check(common: &Common) -> Result<u8, Failure> {
             Some((refusal, node)) => {
                 (None, loaded.error_at(node, refusal.message.clone(), refusal.help()), exit::REFUSED)
             }
-            None => (Some(loaded.inventory), loaded.warnings, exit::OK),
+            None => {
+                secrets_in_git::refuse_tracked(&loaded.inventory)?;
+                (Some(loaded.inventory), loaded.warnings, exit::OK)
+            }
         },
         Err(diagnostics) => (None, diagnostics, exit::USAGE),
     };
@@ -99,7 +102,9 @@ fn check(common: &Common) -> Result<u8, Failure> {
         printer.result(&answer.to_string());
     } else if let Some(good) = &good {
         printer.note(&found.render(printer.stderr().colour));
-        stack::read_wanted(common, good)?.check_for_serve(good)?;
+        let stacks = stack::read_wanted(common, good)?;
+        stacks.refuse_risks(common)?;
+        stacks.check_for_serve(good)?;
         if !absent.is_empty() {
             let paths: Vec<_> = absent.iter().map(|path| path.display().to_string()).collect();
             printer.note(&format!("not checked, because this computer lacks them: {}", paths.join(", ")));

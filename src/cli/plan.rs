@@ -3,10 +3,10 @@
 use clap::Args;
 
 use crate::run::driver::{self, Goal, Request};
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common, Conflicts};
+use crate::run::{exit, secrets_in_git};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Plan {
@@ -24,6 +24,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     common.updates.pull = arguments.changing.pull;
     let common = &common;
     let inventory = WholeInventory::load(common).await?;
+    secrets_in_git::refuse_tracked(&inventory)?;
     let request = Request::of(&inventory, choices(common, &arguments.changing));
     let if_pending = if arguments.exit_code { exit::PENDING } else { exit::OK };
     driver::run(common, request, Goal::Plan { if_pending }).await

@@ -277,7 +277,7 @@ async fn restore(common: &Common, arguments: RestoreArgs) -> Result<u8, Failure>
         ("--target", number.as_ref()),
     ];
     let words = typed(&if all { vec!["--all".to_owned()] } else { volumes.clone() }, &options, force);
-    let wanted = &Restore { volumes, of: of.map(NodeName), on, into, force };
+    let wanted = &Restore { volumes, of: of.map(NodeName), on, into, force, is_rollback: false };
     let selection = &Selection { moment, target, path };
     match lost {
         Some(lost) => Box::pin(volume_restore::run(common, &lost, wanted, selection, words)).await,

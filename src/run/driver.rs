@@ -12,6 +12,7 @@ use skep_inventory::model::Inventory;
 use skep_plan::absent::Loss;
 use skep_plan::cluster::{Choices, ClusterView, Finding};
 use skep_plan::plan::Plan;
+use skep_plan::plan::swarm::old_inventory;
 use skep_view::report::Cue;
 
 use crate::run::console::ssh_key;
@@ -20,7 +21,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::nodes::loss;
-use crate::run::options::Common;
+use crate::run::options::{Caller, Common};
 use crate::run::policy::Policy;
 use crate::run::stack::compose::saved::SavedVersions;
 use crate::run::stages::{Agenda, Outcome, STAGES, fresh_boards, restoring, what_ran};
@@ -106,7 +107,11 @@ pub(crate) async fn run(common: &Common, request: Request<'_>, goal: Goal) -> Re
         is_loss_open = await_loss(&flow)?;
     }
     what_ran::leave_out_edits(flow.connections(), &mut agenda);
-    let refusals = if flow.halt.is_none() { refusals(&flow.view()) } else { Vec::new() };
+    let mut refusals = if flow.halt.is_none() { refusals(&flow.view()) } else { Vec::new() };
+    // The plan of the hosts has this refusal too, but other stages come before it. `skep serve` has no old checkout.
+    if applies && flow.halt.is_none() && common.caller == Caller::User {
+        refusals.extend(old_inventory::doubt(&flow.view()));
+    }
     if !refusals.is_empty() {
         flow.show(&Plan::refused(refusals));
     }

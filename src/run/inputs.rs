@@ -207,7 +207,7 @@ pub(crate) fn choices(common: &Common, changing: &Changing) -> Choices {
         replace_engine: changing.replace_engine,
         reboot: changing.reboot,
         repair_clones: changing.repair_clones,
-        trust_inventory: changing.trust_inventory,
+        trust_inventory: common.trust_inventory,
         no_restore: changing.no_restore,
         hosts_only: false,
         has_slow_writer: None,

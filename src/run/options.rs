@@ -67,6 +67,9 @@ pub(crate) struct Common {
     /// Take over from a run that has been silent for two minutes, after its current step
     #[arg(long, global = true, hide_short_help = true)]
     pub(crate) take_over: bool,
+    /// Go on although this inventory or checkout is older than the one that the swarm follows
+    #[arg(long, global = true, hide_short_help = true)]
+    pub(crate) trust_inventory: bool,
     #[arg(skip)]
     pub(crate) caller: Caller,
     #[arg(skip)]
@@ -114,7 +117,7 @@ impl Common {
 /// Which newer images the user wants.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Updates {
-    /// Whether projects get the newest images of their tags too.
+    /// Whether `skep up` gives services the newest images of their tags.
     pub(crate) pull: bool,
     pub(crate) retry_image: Vec<String>,
 }
@@ -172,12 +175,9 @@ pub(crate) struct Changing {
     /// Let new machines join without the volumes in the backups of the machines that they replace
     #[arg(long)]
     pub(crate) no_restore: bool,
-    /// Give Compose projects the newest images of their tags too, as stacks in the swarm get them
+    /// Give all services the newest images of their tags; otherwise they keep the images that they run
     #[arg(long)]
     pub(crate) pull: bool,
-    /// Follow this inventory even if it is older than the last one, or lacks nodes that another run added
-    #[arg(long)]
-    pub(crate) trust_inventory: bool,
 }
 
 pub(crate) fn node_name(text: &str) -> Result<NodeName, std::convert::Infallible> {

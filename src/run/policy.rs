@@ -21,8 +21,6 @@ pub(crate) struct Policy {
     /// The run may end a fault of the network, so it tries the network again.
     pub(crate) retries_network: bool,
     pub(crate) deploys: Deploys,
-    /// A tag keeps the image that it has in the swarm.
-    pub(crate) keeps_images: bool,
     /// The data of the stacks have yet to come from backups. Until then, no stack can be planned, and a wrong compose file must not
     /// hold up the others.
     pub(crate) awaits_data: bool,

@@ -31,9 +31,9 @@ use crate::run::options::Common;
 use crate::run::policy::{Deploys, Policy};
 use crate::run::workflow::Workflow;
 
-/// The policy of a command that brings the data of a lost node back. That is not the moment for updates.
+/// The policy of a command that brings the data of a lost node back.
 fn policy(command: &Command) -> Policy {
-    Policy { keeps_images: true, awaits_data: true, ..Policy::of(command) }
+    Policy { awaits_data: true, ..Policy::of(command) }
 }
 
 /// Ends the run that has looked for a leader. If the swarm works again, does for the other nodes what `skep up` does.

@@ -8,8 +8,9 @@ use clap::Args;
 use skep_inventory::{Inventory, Severity};
 use skep_stack::compose::{self, bind_on_node};
 use skep_stack::convert::{Stack, convert};
-use skep_stack::load::{Project, Request, load_with};
+use skep_stack::load::{Project, Request, load, load_with};
 use skep_stack::placed::bind_placed;
+use skep_stack::risks::{self, Risk, Runtime};
 use skep_stack::{devices, jobs, volumes};
 
 use crate::run::failure::Failure;
@@ -72,16 +73,31 @@ fn environment() -> BTreeMap<String, String> {
 
 /// The stack, and its project with all problems that need no host to be found.
 pub(crate) fn converted(request: &Request, inventory: Option<&Inventory>) -> (Project, Stack) {
-    with_devices(request, inventory, inventory)
+    convert_project(load_with(request, Some(content::decrypted)), inventory, inventory)
 }
 
-/// The same with the devices of `hardware`.
-pub(crate) fn with_devices(
+/// The same for a stack that need not be in the inventory. `known` has the devices and the shares of the nodes.
+pub(crate) fn converted_for(
     request: &Request,
     inventory: Option<&Inventory>,
-    hardware: Option<&Inventory>,
+    known: Option<&Inventory>,
 ) -> (Project, Stack) {
-    let mut project = load_with(request, Some(content::decrypted));
+    convert_project(load_with(request, Some(content::decrypted)), inventory, known)
+}
+
+/// The risks of the stacks of an inventory. Leaves out encrypted files, because their key may need a passphrase.
+pub(crate) fn risks_of(inventory: &Inventory) -> Vec<Risk> {
+    let inventory = Some(inventory);
+    let named = inventory.iter().flat_map(|inventory| &inventory.stacks);
+    let requests = named.filter_map(|stack| request(inventory, Some(&stack.name), &Sources::default()).ok());
+    requests.flat_map(|request| convert_project(load(&request), inventory, inventory).1.risks).collect()
+}
+
+fn convert_project(
+    mut project: Project,
+    inventory: Option<&Inventory>,
+    known: Option<&Inventory>,
+) -> (Project, Stack) {
     volumes::prepare(&mut project, inventory);
     let placed = inventory.map_or(&[][..], |inventory| &inventory.files);
     let named = inventory.and_then(|inventory| inventory.stack(&project.name));
@@ -92,10 +108,11 @@ pub(crate) fn with_devices(
         return (project, Stack::default());
     }
     if named.is_some_and(|named| named.compose_on.is_some()) {
-        let stack = compose::check(&mut project);
+        let mut stack = compose::check(&mut project);
+        risks::add(&mut project, &mut stack, Runtime::Compose, known);
         return (project, stack);
     }
-    let devices = devices::take(&mut project, hardware);
+    let devices = devices::take(&mut project, known);
     let (mut stack, problems) = convert(&project, &project.name);
     project.problems.extend(problems);
     project.problems.extend(devices::add(&mut stack, &devices));
@@ -103,6 +120,7 @@ pub(crate) fn with_devices(
         project.problems.extend(jobs::complete(&mut stack, inventory));
     }
     bind_placed(&mut stack, placed);
+    risks::add(&mut project, &mut stack, Runtime::Swarm, known);
     (project, stack)
 }
 

@@ -13,6 +13,7 @@ use skep_wait::stop::must_finish;
 use skep_gate::{Allowed, Decision, Difference, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::checks::due::Check;
+use skep_plan::cluster::revisions::Revisions;
 use skep_plan::cluster::{Cause, ClusterView, Finding};
 use skep_plan::plan::{Plan, shutdown};
 use skep_view::report::Cue;
@@ -57,6 +58,13 @@ impl<'a> Workflow<'a> {
     /// Connects to all hosts and reads them. With `lock`, takes their run locks.
     pub(crate) async fn open(run: Run<'a>, lock: bool) -> Result<Self, Failure> {
         let fleet = run.observe(lock).await?;
+        // The driver has more to compare, and shows its refusal as a plan.
+        if lock
+            && !run.policy.follows_inventory
+            && let Some(roster) = &run.view(&fleet).membership().ours
+        {
+            run.refuse_old_inventory(&Revisions::of(&roster.cluster))?;
+        }
         let halt = fleet.busy.then_some(Halt::Refused);
         Ok(Self { fleet, halt, ..Self::without_hosts(run) })
     }
@@ -93,6 +101,7 @@ impl<'a> Workflow<'a> {
         command: Command,
     ) -> Result<(Self, Manager, SwarmSnapshot), Failure> {
         let opened = Self::on_swarm(Run::about_services(common, inventory, command, true)?).await?;
+        manager::refuse_old_inventory(&opened.0.run, &opened.1).await?;
         // It may wait for minutes, and must still learn how the services end.
         if !common.reconnect.is_zero() {
             for session in opened.0.fleet.sessions.values() {

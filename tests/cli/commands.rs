@@ -46,6 +46,27 @@ fn init_writes_an_inventory_and_never_over_one() {
 }
 
 #[test]
+fn a_secret_stays_out_of_git_or_the_printed_command_takes_it_out() {
+    let folder = folder();
+    let sh =
+        |script: &str| Command::new("sh").args(["-ec", script]).current_dir(folder.path()).assert().success();
+    assert_eq!(skep(&folder, &["init", "127.0.0.1:1", "127.0.0.2:1"]).code, 0);
+    sh("echo 'backup: {to: nodes, password: {file: backup.password}}' >>inventory/cluster.yml
+        (umask 077; echo open barley >inventory/backup.password); git init -q; git add .");
+    assert_eq!(skep(&folder, &["inventory", "check"]).code, 0);
+
+    sh("git add --force inventory/backup.password");
+    let [refusal, ..] = [&["inventory", "check"][..], &["plan"], &["up", "--yes"]].map(|command| {
+        let ran = skep(&folder, command);
+        assert!(ran.code == 2 && ran.stderr.contains("git tracks"), "{command:?}: {}", ran.stderr);
+        ran.stderr
+    });
+    sh(refusal.split('`').nth(1).expect("a command"));
+    sh("git add .");
+    assert_eq!(skep(&folder, &["inventory", "check"]).code, 0);
+}
+
+#[test]
 fn init_keeps_another_schema() {
     let folder = folder();
     fs::write(folder.path().join("schema.json"), r#"{"title": "mine"}"#).unwrap();

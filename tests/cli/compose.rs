@@ -80,9 +80,16 @@ fn printed_yaml_means_the_same_when_it_is_read_again() {
 }
 
 #[test]
+fn the_words_of_a_command_stay_as_they_are_written() {
+    let config = config(&json!({ "files": ["services: {a: {image: x, command: [chmod, 0755, 1.10]}}"] }));
+    assert_eq!(config["services"]["a"]["command"], json!(["chmod", "0755", "1.10"]));
+}
+
+#[test]
 fn messages_about_variable_files_name_the_place_and_no_value() {
     for (text, part) in [
         ("A=1\nDB_PASSWORD=x$sesame", "web.env:2:1"),
+        ("DB_PASSWORD=x$sesame", "error: a variable in the value of `DB_PASSWORD` is not set"),
         ("A=\"sesame", "not closed"),
         ("A=1\rB=sesame\r", "carriage return"),
         (&"A=sesame\n".repeat(500_000), "larger than 4 MiB"),
@@ -97,6 +104,9 @@ fn check_finds_what_a_swarm_refuses_or_ignores() {
     for (services, code, part) in [
         ("a: {image: 'nginx:${TAG}'}", 2, "its tag is empty"),
         ("a: {image: Nginx}", 2, "lower case"),
+        ("a: {image: x, environment: [TZ = UTC]}", 2, "the blank before `=`"),
+        ("a: {image: x, environment: {PASSWORD: {$PASSWORD}}}", 2, "`${PASSWORD}`"),
+        ("a: {image: x, network_mode: 'service:b'}, b: {image: x}", 2, "a swarm ignores `network_mode`"),
         ("a: {image: x@sha256:12}", 2, "digest"),
         ("a.b: {image: x}", 2, "engines refuse"),
         ("a: {image: x, ports: [80], deploy: {endpoint_mode: dnsrr}}", 2, "with `dnsrr`"),

@@ -27,6 +27,16 @@ const GOOD: &str = "nodes: {n1: {address: 192.168.2.1, role: manager}, n2: {addr
                     shares: {s: {server: n1, path: /srv/s, clients: [n2]}}\n";
 
 #[test]
+fn dashes_at_the_end_change_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let shown = ["", "---\n"].map(|end| {
+        fs::write(folder.path().join("a.yml"), format!("---\n{GOOD}{end}")).unwrap();
+        skep(folder.path(), &["-i", "a.yml", "inventory", "show"]).stdout
+    });
+    assert!(shown[0].contains("n2") && shown[0] == shown[1], "{shown:?}");
+}
+
+#[test]
 fn check_says_good_or_what_is_wrong() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("good.yml"), GOOD).unwrap();
@@ -486,12 +496,12 @@ fn show_hides_all_that_looks_secret() {
 }
 
 #[test]
-fn stack_check_warns_of_two_writers() {
+fn stack_check_refuses_two_writers() {
     let ran = skep(
         Path::new(env!("CARGO_MANIFEST_DIR")),
         &["stack", "check", "-c", "tests/fixtures/two_writers.yml"],
     );
-    assert!(ran.code == 0 && ran.stderr.contains("two tasks can write to `fixtures_data`"), "{}", ran.stderr);
+    assert!(ran.code == 2 && ran.stderr.contains("two tasks can write to `fixtures_data`"), "{}", ran.stderr);
 }
 
 #[test]

@@ -88,17 +88,14 @@ fn two_writers(bench: &Bench) {
         service("db", &format!("echo rows >/db/table; {IDLE}"), &settings, "volumes: ['data:/db']") + VOLUMES
     };
     let fault = "two tasks can write to `shop_data` on one node";
-    deploy(bench, "shop", &db("replicas: 2"), &[]).exits(0).prints(fault);
-    bench.skep(&["audit", "--no-ports"]).prints(fault);
-    follow(bench, &["status"], fault);
-    deploy(bench, "shop", &db("update_config: {order: start-first}"), &["--service", "shop/db"])
-        .exits(0)
-        .prints(fault);
-    follow(bench, &["status"], fault);
+    deploy(bench, "shop", &db(""), &[]).exits(0);
+    for setting in ["--replicas 2", "--update-order start-first"] {
+        bench.on("n1", &format!("docker service update -q --no-resolve-image {setting} shop_db"));
+        bench.skep(&["audit", "--no-ports"]).prints(fault);
+        follow(bench, &["status"], fault);
+    }
 
     bench.skep(&["node", "drain", "n2"]).exits(1).prints("waits until n2 is back").never("scale");
-    let follows = db("").replace("skep.node == n2", "skep.volume.shop_data == here");
-    deploy(bench, "shop", &follows, &[]).exits(0);
     let moved = bench.skep(&["volume", "move", "shop_data", "n1", "--yes"]);
     moved.prints("the inventory has no `backup`").prints("add `backup:");
     bench.skep(&["stack", "rm", "shop", "--yes"]).exits(0);

@@ -1,6 +1,7 @@
 //! What skep checks before a task stops. Each test looks at the files and tasks themselves afterwards.
 
 mod grace;
+mod risks;
 
 use std::fs;
 
@@ -12,7 +13,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("no_command_moves_a_task_to_a_node_without_its_image", image),
         ("a_task_with_files_waits_for_its_node", data),
-        ("files_in_anonymous_volumes_are_named_before_they_go", anonymous),
+        ("files_in_anonymous_volumes_go_only_if_the_user_says_so", anonymous),
         ("a_changed_label_names_the_services_that_stay_down", labels),
         ("a_renamed_service_or_volume_keeps_its_files_and_one_writer", renames),
         ("a_node_that_was_cut_off_has_one_writer_on_each_engine", cut_off),
@@ -21,6 +22,9 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_restart_and_a_rollback_name_the_node_whose_stick_is_unplugged", unplugged),
         ("two_deployments_at_once_make_one_writer", at_once),
         ("a_service_keeps_its_disk_and_follows_its_stick", hardware),
+        ("each_way_to_deploy_refuses_the_same_risks", risks::each_way_refuses),
+        ("what_runs_with_a_risk_stays_until_it_is_changed", risks::what_runs_stays),
+        ("up_keeps_images_and_stores_only_logins_that_are_demanded", risks::images_and_logins),
     ]
 }
 
@@ -110,16 +114,16 @@ fn image() {
 
 fn data() {
     let (bench, text) = (&lab("gate-data"), stack("'/srv/db:/db'", ""));
-    deploy_on_n2(bench, &text).prints("give it a place");
-    let drain = skep(bench, "node drain n2").exits(0).prints("waits until n2 is back");
-    drain.prints("skep volume move /srv/db n1").prints("skep.anywhere");
+    let of_slots =
+        stack("'data:/db'", "replicas: 2").replace("data: {}", "data: {name: 'db-{{.Task.Slot}}'}");
+    deploy(bench, &of_slots, "").exits(1).prints("give it a place");
+    deploy_on_n2(bench, &text).prints("n2 as the node of");
+    skep(bench, "node drain n2").exits(0).prints("waits until n2 is back");
     bench.settles_to("n2", "docker ps -q", "");
-    skep(bench, "stack rollback web --timeout 5s").prints("pinned it to its data, and that stays");
+    skep(bench, "volume move /srv/db n1").exits(6).prints("volumes: {/srv/db: freeze}");
     skep(bench, "status").prints("skep node activate n2");
     skep(bench, "node activate n2").exits(0);
     has_started(bench, "n2", 2);
-    deploy(bench, &text, "").exits(0);
-    skep(bench, "stack rollback web").exits(0);
     inventory(bench, ["", ""], "engine: {options: {log-level: warn}}\n");
     skep(bench, "up").exits(0).prints("waits until n2 is back");
     has_started(bench, "n2", 3);
@@ -158,20 +162,25 @@ fn binds() {
 }
 
 fn anonymous() {
-    let (bench, line) = (&lab("gate-anon"), "add `- db-db:/db` to the `volumes`");
+    let (bench, line) = (&lab("gate-anon"), "add `- db-db:/db` to its `volumes`");
     ["n1", "n2"].iter().for_each(|node| import(bench, node, "-c 'VOLUME /db' - localhost/app"));
     deploy_on_n2(bench, &stack("", "")).says(line);
-    for command in [&["stack", "restart", "web"][..], &["shutdown"], &["node", "drain", "n2"]] {
-        bench
-            .skep(command)
-            .exits(1)
-            .prints("deletes the anonymous volume")
-            .prints("1 file in /db")
-            .prints(line);
+    for command in ["stack restart web", "node drain n2"] {
+        skep(bench, command).exits(1).prints("would lose 1 KiB in 1 file in /db").prints(line);
     }
-    deploy_on_n2(bench, &stack("'data:/db'", "")).prints("deletes the anonymous volume").never(line);
-    skep(bench, "stack restart web").exits(0).never("anonymous");
+    bench.skep(&["shutdown"]).exits(1).prints("deletes the anonymous volume").prints("1 file in /db");
+    has_started(bench, "n2", 1);
+
+    let with_volume = &stack("'data:/db'", "");
+    let refusal = deploy(bench, with_volume, "").exits(1).never(line).stdout;
+    let copy = refusal.split('`').find(|code| code.starts_with("v=")).expect("a command that copies");
+    bench.on("n2", copy);
+    deploy(bench, with_volume, "").exits(0);
     has_started(bench, "n2", 2);
+
+    skep(bench, "stack rm web").exits(0);
+    deploy_on_n2(bench, &stack("", "labels: {skep.may-be-empty: /db}")).never("anonymous");
+    skep(bench, "stack restart web").exits(0).never("anonymous");
 }
 
 fn labels() {
@@ -213,6 +222,10 @@ fn renames() {
     let on = |node: &str| {
         stack("'/srv/db:/db'", &format!("placement: {{constraints: [node.hostname == {node}]}}"))
     };
+    for node in ["n1", "n2"] {
+        deploy(bench, &on(node), " --prune").exits(1).prints("would start on the empty folder /srv/db");
+    }
+    skep(bench, "volume use /srv/db n2 --empty").exits(0);
     deploy(bench, &on("n2"), " --prune").exits(0);
     skep(bench, "stack rm web").exits(0);
     deploy(bench, &on("n1"), "").exits(1).prints("/srv/db");

@@ -278,5 +278,7 @@ fn answer(bench: &Bench, service: &str, path: &str) -> String {
     let ask = format!(
         "from urllib.request import urlopen; print(urlopen('http://tasks.{service}:8000{path}').read().decode())"
     );
-    bench.on("n1", &format!("docker exec $(docker ps -qf name=demo_ping | head -1) python3 -c \"{ask}\""))
+    // The container of a task that the swarm has given up may still be ending.
+    let tasks = "docker service ps -q -f desired-state=running -f node=self demo_ping";
+    bench.on("n1", &format!("docker exec $(docker ps -qf name=$({tasks} | head -1)) python3 -c \"{ask}\""))
 }

@@ -227,9 +227,11 @@ stacks: {{web: {{files: [web.yml]}}, shed: {{files: [shed.yml], compose_on: n2}}
     while_backups_fail(bench, || {
         // `up` would first repair the login at the holder.
         for what in ["web --retry-image web_db", "shed --retry-image shed/db"] {
-            skep(bench, &format!("stack deploy {what}")).exits(0).says("its update has no way back");
+            skep(bench, &format!("stack deploy {what}")).exits(1).says("waits for a backup on n2");
         }
     });
+    assert_eq!(pages(), "newest\nnewest\n");
+    skep(bench, "up --retry-image web_db --retry-image shed_db").exits(0);
     assert_eq!(pages(), "by-2\nby-2\n");
     skep(bench, "stack rollback shed db --data").exits(0);
     skep(bench, "up --retry-image shed_db").exits(0).says("shed_db: backed up its data");

@@ -138,13 +138,13 @@ pub(crate) fn with_failure(case: &Case, whole: &Run, run: &Run) -> Option<String
     {
         return Some(format!("turns green: {:?}", before - now));
     }
-    if run.code == Some(0) && whole.code != Some(0) && !run.text.contains(CAUSE) {
-        return Some("returns 0 without a word".to_owned());
-    }
     let mut new = run.cautions.difference(&whole.cautions);
     let is_named =
         [CAUSE, "cannot be read"].iter().any(|words| run.text.contains(words) && !whole.text.contains(words))
             || new.any(|line| line.contains("cannot read") || line.contains("does not answer"));
+    if run.code == Some(0) && whole.code != Some(0) && !run.text.contains(CAUSE) && !is_named {
+        return Some("returns 0 without a word".to_owned());
+    }
     let gone = whole.cautions.difference(&run.cautions).next()?;
     (!is_named).then(|| format!("drops without a word: {gone}"))
 }

@@ -64,6 +64,8 @@ pub struct DeploymentFacts {
     pub pins: NewPins,
     /// The paths, ports and plugins of the nodes.
     pub hosts: BTreeMap<NodeName, HostAnswer>,
+    /// The nodes that the run has read before, and whose kernel lacks IP_VS.
+    pub without_ip_vs: BTreeSet<NodeName>,
     /// The containers of the nodes, if services replace some.
     pub engines: Engines,
     /// The disks and devices of the nodes in `hosts`.

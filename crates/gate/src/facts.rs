@@ -12,6 +12,7 @@ use skep_plan::cluster::hardware::of_disk;
 use skep_plan::plan::layout::Layout;
 use skep_stack::listeners::Listener;
 use skep_volumes::Catalog;
+use skep_volumes::new_pins::NewPins;
 
 use crate::deployment::Draft;
 use crate::switch;
@@ -54,6 +55,14 @@ impl<'a> GateInput<'a> {
             self.facts.hardware.extend(draft.deployment.facts.hardware.clone());
         }
         Self { origin, ..self }
+    }
+
+    /// What a deployment has found out about its volumes. None for other plans.
+    pub(crate) fn pins(&self) -> Option<&NewPins> {
+        match self.origin {
+            Origin::Deployment(draft) => Some(&draft.deployment.facts.pins),
+            Origin::Swarm | Origin::SwitchBack(_) => None,
+        }
     }
 }
 

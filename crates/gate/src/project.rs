@@ -22,6 +22,7 @@ use skep_stack::compose::{Document, ProjectService};
 use skep_stack::listeners::Listener;
 use skep_stack::pins::Pin;
 use skep_stack::plan::{ProjectPlan, ServiceAction, ServicePlan, StackPlan};
+use skep_stack::risks::Risk;
 use skep_stack::workloads::{self, Workload};
 use skep_volumes::Catalog;
 
@@ -53,6 +54,8 @@ pub struct ProjectInput<'a> {
     pub elsewhere: Vec<Container>,
     /// What all nodes have of the [`ProjectChange::unsure_data`].
     pub catalog: Catalog,
+    /// The risks of its files. None for a version that has run before.
+    pub risks: Option<&'a [Risk]>,
     /// Why the node's Compose refuses the files.
     pub objection: Option<String>,
     /// The ports of the node's own programs.
@@ -105,6 +108,7 @@ impl<'a> ProjectInput<'a> {
             hardware: BTreeMap::new(),
             elsewhere: Vec::new(),
             catalog: Catalog::default(),
+            risks: None,
             objection: None,
             listeners: BTreeSet::new(),
             workloads: workloads::all(swarm, [], Some(inventory)),

@@ -21,6 +21,7 @@ pub(crate) mod project_folder;
 pub(crate) mod project_secrets;
 mod projects;
 mod replaced_data;
+pub(crate) mod risks;
 mod start_first;
 mod switch_back;
 mod switch_forth;
@@ -36,7 +37,7 @@ use crate::{Forecast, GateInput, Origin, Verdict, switch};
 pub(crate) const OF_FILES: [FileSafeguard; 11] = [
     FileSafeguard::Deployment(projects::refuse_twin),
     FileSafeguard::Deployment(compose_files::warn_of_data),
-    FileSafeguard::Deployment(compose_files::judge_writers),
+    FileSafeguard::Deployment(risks::of_stack),
     FileSafeguard::Deployment(compose_files::explain_waits),
     FileSafeguard::Deployment(compose_files::refuse_taken_devices),
     FileSafeguard::Deployment(bound_files::judge),

@@ -104,6 +104,10 @@ impl Home {
     }
 }
 
+fn without_anonymous_volumes(facts: &mut Facts) {
+    facts.files.values_mut().for_each(|files| files.anonymous.clear());
+}
+
 fn plan(node: &str, actions: impl IntoIterator<Item = Action>) -> Plan {
     Plan::of(PhaseName::Swarm, actions.into_iter().map(|action| Step { node: node.into(), action }).collect())
 }
@@ -180,8 +184,10 @@ fn only_a_service_that_is_known_to_need_no_files_moves() {
 fn an_image_matters_only_for_a_task_that_moves() {
     let (home, drain) = (Home::new(), plan("n2", [Action::Swarm(set("drain"))]));
     let is_refused = |image: &str| {
-        let input = home
-            .input_with(|facts| facts.unobtainable = [(("n3".into(), image.into()), String::new())].into());
+        let input = home.input_with(|facts| {
+            without_anonymous_volumes(facts);
+            facts.unobtainable = [(("n3".into(), image.into()), String::new())].into();
+        });
         check(&drain, &input).allowed().is_none()
     };
     assert_eq!(["app", "db", "dns"].map(is_refused), [true, false, false]);

@@ -22,6 +22,7 @@ use certificate::{certificate_path, read_certificate};
 use typed_passwords::TypedPasswords;
 
 pub(crate) use certificate::objection;
+pub use key_file::is_protected_key;
 pub(crate) use key_file::{KeyFile, Locked, Refused};
 pub(crate) use signing_key::SigningKey;
 

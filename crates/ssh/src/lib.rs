@@ -44,7 +44,7 @@ pub use exec::{Exec, Exit, ExitStatus, Stdin, Stdout};
 pub use exec_error::ExecError;
 pub use exec_error::because;
 pub use host_preview::{HostKey, HostPreview, glimpse, known_fingerprints};
-pub use identity::Identities;
+pub use identity::{Identities, is_protected_key};
 pub use jump::Jumps;
 pub use known_hosts::KnownHostsError;
 pub use session::{Output, Session};

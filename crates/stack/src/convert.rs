@@ -33,6 +33,7 @@ pub use service::Service;
 pub use templates::literal;
 
 use super::load::Project;
+use super::risks::Risk;
 use read::{Problems, Section};
 
 /// A stack as its files describe it.
@@ -50,6 +51,8 @@ pub struct Stack {
     pub secrets: Vec<FileObject>,
     /// The configs and secrets that the files call `external`, also unused ones, by [`ConfigKind::key`].
     pub external_files: BTreeSet<String>,
+    /// What its deployment must not bring about. [`crate::risks::add`] finds it.
+    pub risks: Vec<Risk>,
 }
 
 /// Converts a project to a stack. Also returns its problems, such as keys that have no effect in a swarm.

@@ -25,8 +25,10 @@ pub struct EnvFile<'a> {
 }
 
 impl EnvFile<'_> {
-    /// Adds the variables to `found`. Ends at the first line that cannot be read.
-    pub fn read(&self, found: &mut Variables, problems: &mut Vec<Diagnostic>) {
+    /// Adds the variables to `found`. Ends at the first line that cannot be read. Returns the warnings about variables that
+    /// are not set, which `problems` gets too.
+    pub fn read(&self, found: &mut Variables, problems: &mut Vec<Diagnostic>) -> Vec<Diagnostic> {
+        let mut unset = Vec::new();
         let inserted = Cell::new(0);
         let mut rest = skip_comments(self.text);
         while !rest.is_empty() {
@@ -35,7 +37,8 @@ impl EnvFile<'_> {
                 Ok(read) => read,
                 Err(message) => {
                     let help = "write `NAME=value`, with quotes around a value of several lines, and `#` before a comment";
-                    return problems.push(Diagnostic::error(&place, message, help));
+                    problems.push(Diagnostic::error(&place, message, help));
+                    break;
                 }
             };
             if rest[..rest.len() - after.len()].lines().any(|line| line.trim_end().contains('\r')) {
@@ -56,12 +59,19 @@ impl EnvFile<'_> {
             let (value, faults) = value.map(|value| expand(&value, &known)).unzip();
             if inserted.get() > MAX_INSERTED {
                 let message = "up to here, variables have inserted more than 64 MiB";
-                return problems.push(Diagnostic::error(&place, message, "put large values into configs"));
+                problems.push(Diagnostic::error(&place, message, "put large values into configs"));
+                break;
             }
-            problems.extend(faults.into_iter().flatten().map(|fault| problem(fault, name, &place)));
+            for fault in faults.into_iter().flatten() {
+                let is_unset = matches!(fault, VariableProblem::Unset { .. });
+                let problem = problem(fault, name, &place);
+                unset.extend(is_unset.then(|| problem.clone()));
+                problems.push(problem);
+            }
             found.extend(value.or_else(|| (self.lookup)(name)).map(|value| (name.to_owned(), value)));
             rest = skip_comments(after);
         }
+        unset
     }
 
     /// The same for `format: raw`, which has neither quotes nor variables.
@@ -98,7 +108,7 @@ fn problem(fault: VariableProblem, of: &str, place: &Location) -> Diagnostic {
             Diagnostic::warning(
                 place,
                 format!("{name} in the value of `{of}` is not set, so it is empty"),
-                help,
+                format!("set that variable, or {help}"),
             )
         }
         VariableProblem::Invalid { .. } => Diagnostic::error(

@@ -5,9 +5,14 @@ use skep_docker::{Feature, Member, Spec};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::placement::eligible;
 
-/// Removes what a manager would drop, because it would be a difference for ever. Returns the warnings.
-pub(super) fn fit(spec: &mut Spec, running: Option<&Spec>, nodes: &[Member]) -> Vec<Finding> {
-    let mut warnings = Vec::new();
+use crate::plan::Planned;
+use crate::risks::Risk;
+
+/// Without it, a service gets the whole volume in place of its own folder.
+const SUBPATH: &str = "volume.subpath";
+
+/// Removes what a manager would drop, because it would be a difference for ever. Adds the findings to the plan.
+pub(super) fn fit(spec: &mut Spec, running: Option<&Spec>, nodes: &[Member], planned: &mut Planned) {
     for feature @ &Feature { key, engine: needed, .. } in Feature::ALL {
         let Some(reduced) = spec.without(feature) else { continue };
         let used = eligible(spec, nodes);
@@ -27,14 +32,15 @@ pub(super) fn fit(spec: &mut Spec, running: Option<&Spec>, nodes: &[Member]) -> 
                 "`{key}` needs engine {needed}, so it has no effect with the engine of {}",
                 list(&names)
             );
-            warnings.push(Finding::of_service(
-                spec.name(),
-                statement,
-                "remove it, or get newer engines with `engine.source` in the inventory",
-            ));
+            let help = "remove it, or get newer engines with `engine.source` in the inventory";
+            let finding = Finding::of_service(spec.name(), statement, help);
+            if key == SUBPATH {
+                planned.risks.push(Risk::of(spec.name(), finding));
+            } else {
+                planned.shown.warnings.push(finding);
+            }
         }
     }
-    warnings
 }
 
 fn version(node: &Member) -> Option<u32> {

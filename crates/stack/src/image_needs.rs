@@ -107,6 +107,10 @@ pub fn needs(
     let changed = planned.work.iter().map(|work| (&work.spec, work.running.as_ref(), starts(work)));
     let unchanged = planned.shown.services.iter().filter(|service| service.fate == ServiceAction::Unchanged);
     let unchanged = unchanged.filter_map(|service| Some((swarm.service(&service.name)?.spec(), None, false)));
+    let lacks_image = |spec: &Spec| {
+        let own = planned.unsettled.iter().filter(|service| !detach && service.name() == spec.name());
+        own.flat_map(|service| swarm.tasks_of(service)).any(|task| task.lacks_image())
+    };
     let mut needs = Needs::new();
     for (spec, running, starts) in changed.chain(unchanged) {
         let resolved = images.get(spec.written_image().unwrap_or_default());
@@ -115,7 +119,7 @@ pub fn needs(
             .is_some_and(|resolved| resolved.as_ref().is_ok_and(|one| one.source != ImageSource::Registry));
         if starts {
             need.in_place_of(running, swarm).add_to(&mut needs, spec);
-        } else if need.only_from_skep || spec.is_name_server() {
+        } else if need.only_from_skep || spec.is_name_server() || lacks_image(spec) {
             need.add_to(&mut needs, spec);
         }
     }

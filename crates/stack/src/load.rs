@@ -12,7 +12,7 @@ use std::rc::Rc;
 use skep_agent::host::Fault;
 use skep_base::{encoding, user_file};
 use skep_inventory::yaml::{self, Dialect, Yaml};
-use skep_inventory::{Diagnostic, Location, Severity};
+use skep_inventory::{Diagnostic, Location};
 
 use super::convert::{Content, Stack};
 use super::env_file::Variables;
@@ -49,6 +49,8 @@ pub struct Project {
     pub sources: Sources,
     /// Errors and warnings about the files.
     pub problems: Vec<Diagnostic>,
+    /// The errors that only stop the deployment of a service that is created or changed. [`crate::risks::add`] finds them.
+    pub risks: Vec<Diagnostic>,
     /// The variables of the caller and of files.
     pub variables: BTreeMap<String, String>,
     /// The texts of the files that `security_opt` names.
@@ -75,19 +77,6 @@ impl Project {
             _ => None,
         });
         self.sources.asked.iter().chain(objects).map(PathBuf::as_path)
-    }
-
-    /// Makes an error of each variable that is not set.
-    pub fn refuse_unset(&mut self, help: &str) {
-        for problem in &mut self.problems {
-            if let Some((name, _)) =
-                self.sources.unset.iter().find(|(_, warning)| warning.message == problem.message)
-            {
-                problem.message = format!("the variable `{name}` is not set");
-                problem.severity = Severity::Error;
-                problem.help = Some(help.into());
-            }
-        }
     }
 
     /// Whether a service belongs to the stack. If it has `profiles`, `COMPOSE_PROFILES` must name one of them.
@@ -187,6 +176,7 @@ impl Loader {
             root,
             sources: self.sources,
             problems: self.problems,
+            risks: Vec::new(),
             variables: Rc::unwrap_or_clone(self.variables),
         }
     }

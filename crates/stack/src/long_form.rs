@@ -147,7 +147,7 @@ fn build(mut node: Yaml, problems: &mut Vec<Diagnostic>) -> Yaml {
 }
 
 fn command(node: Yaml, problems: &mut Vec<Diagnostic>) -> Yaml {
-    let Some(text) = scalar::text(&node) else { return node };
+    let Some(text) = scalar::text(&node) else { return as_written(node) };
     let Some(words) = units::split_command(&text) else {
         let help = "close each quote, or write the command as a list: `[\"sh\", \"-c\", \"…\"]`";
         problems.push(Diagnostic::error(&node, "a quote in this command is not closed", help));
@@ -157,8 +157,19 @@ fn command(node: Yaml, problems: &mut Vec<Diagnostic>) -> Yaml {
     Yaml::new(Value::List(words), &node.place)
 }
 
+/// The words of a command are never numbers: `0755` must not become 493.
+fn as_written(mut command: Yaml) -> Yaml {
+    let Value::List(words) = &mut command.value else { return command };
+    for word in words {
+        if let Value::Plain(text) = &word.value {
+            word.value = Value::Text(text.clone());
+        }
+    }
+    command
+}
+
 fn health_test(node: Yaml) -> Yaml {
-    let Some(text) = scalar::text(&node) else { return node };
+    let Some(text) = scalar::text(&node) else { return as_written(node) };
     let words = ["CMD-SHELL", &text].map(|word| Yaml::text(word, &node.place));
     Yaml::new(Value::List(words.into()), &node.place)
 }

@@ -14,7 +14,7 @@ use skep_plan::cluster::volume_labels::Place;
 use super::placement::{constraints, required_label};
 
 /// The label of a service that may start on any node, without the files that it had on another one.
-const ANYWHERE: &str = "skep.anywhere";
+pub const ANYWHERE: &str = "skep.anywhere";
 
 /// Labels that a node gets, and constraints that keep services there.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,11 +12,13 @@ use skep_plan::cluster::placement::eligible;
 
 use serde_json::Value;
 pub use shown::{Folder, NewFile, NewImage, ProjectPlan, ServiceAction, ServicePlan, StackPlan};
+pub use specification::running_with_image;
 use specification::specification;
 
 use super::compare::{Change, Difference, compare_services};
 use super::convert::{Service, Stack};
 use super::health::{Assessment, Condition};
+use super::risks::Risk;
 
 use super::{check, features, jobs, pins, slow_stop, style};
 
@@ -101,6 +103,8 @@ pub struct ServiceChange {
     pub takes_ports_of: Vec<String>,
     /// Whether the running service is removed first.
     pub replace: bool,
+    /// Whether the service is new, or differs in more than its pins.
+    pub is_edited: bool,
     /// The image as written in the file. The nodes may have to log in to its registry.
     pub image: String,
 }
@@ -128,6 +132,8 @@ pub struct Planned {
     pub remove: Vec<skep_docker::Service>,
     /// Services to wait for, although they do not change.
     pub unsettled: Vec<skep_docker::Service>,
+    /// The risks of the services that it is about.
+    pub risks: Vec<Risk>,
 }
 
 /// Makes the plan.
@@ -145,14 +151,15 @@ pub fn plan(
     let mut planned = Planned { shown, ..Planned::default() };
     for service in in_order(&stack.services).into_iter().filter(|service| options.includes(service)) {
         let running = observed.service(&service.name);
-        let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
+        planned
+            .risks
+            .extend(stack.risks.iter().filter(|risk| risk.services.contains(&service.name)).cloned());
+        let with_image = running_with_image(service, stack, observed);
+        let mut spec =
+            specification(service, running, with_image, images, versions, &mut planned.shown.warnings);
         pins::follow(&mut spec, running, &observed.members, &options.caches);
         slow_stop::label_long_grace(&mut spec);
-        planned.shown.warnings.extend(features::fit(
-            &mut spec,
-            running.map(|running| running.spec()),
-            &observed.members,
-        ));
+        features::fit(&mut spec, running.map(|running| running.spec()), &observed.members, &mut planned);
         if running.is_some_and(|running| running.spec().is_stopped()) {
             spec = spec.stopped();
         }
@@ -181,9 +188,15 @@ impl Planned {
             restarts: false,
             changes: Vec::new(),
         };
+        work.is_edited = true;
         if let Some(running) = &work.running {
+            let networks = &network_names(observed);
             let Difference { mut changes, mut restarts, replaces } =
-                compare_services(running.spec(), &work.spec, &network_names(observed));
+                compare_services(running.spec(), &work.spec, networks);
+            work.is_edited = !changes.is_empty()
+                && !compare_services(&pins::unpinned(running.spec()), &pins::unpinned(&work.spec), networks)
+                    .changes
+                    .is_empty();
             let assessment = Assessment::of(running, observed);
             if assessment.is_abandoned() && !restarts && !replaces {
                 work.spec.keep_tasks(running.spec());

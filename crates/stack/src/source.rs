@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use skep_base::words::list;
 use skep_inventory::yaml::joined;
-use skep_inventory::{Diagnostic, Location};
+use skep_inventory::{Diagnostic, Location, Severity};
 
 /// How many messages are shown, and how many places of one message.
 const MAX_SHOWN: usize = 50;
@@ -24,8 +24,22 @@ pub struct Sources {
     pub(super) beside: BTreeMap<PathBuf, PathBuf>,
     /// Those that have variables.
     pub(super) of_variables: BTreeSet<PathBuf>,
-    /// The variables that they use and that are not set, each with its warning.
-    pub(super) unset: Vec<(String, Diagnostic)>,
+    /// The variables that they use and that are not set.
+    pub(super) unset: Vec<Unset>,
+}
+
+/// A variable that is not set.
+#[derive(Debug, Clone)]
+pub(super) struct Unset {
+    /// Where a compose file gets the value with the gap. None in the variables of the project, which all services may use.
+    pub(super) used_at: Option<Location>,
+    pub(super) error: Diagnostic,
+}
+
+impl Unset {
+    pub(super) fn new(used_at: Option<&Location>, warning: &Diagnostic) -> Self {
+        Self { used_at: used_at.cloned(), error: Diagnostic { severity: Severity::Error, ..warning.clone() } }
+    }
 }
 
 /// A file of a project.

@@ -15,7 +15,7 @@ struct Rule {
 const RULES: [Rule; 2] = [
     Rule {
         applies: |service| Image::read(&service.image).floats(),
-        statement: "the image has no fixed version, so each deploy may change it",
+        statement: "the image has no fixed version, so `skep stack deploy` and `skep up --pull` may change it",
         help: "name a version, such as `nginx:1.29`, to decide yourself when the image changes",
     },
     Rule {

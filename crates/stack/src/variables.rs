@@ -5,6 +5,8 @@ use skep_agent::mask::is_secret_name;
 use skep_inventory::yaml::{Value, Yaml};
 use skep_inventory::{Diagnostic, Location};
 
+use crate::source::Unset;
+
 /// How deep variables may be nested in the defaults of others.
 const MAX_DEPTH: usize = 16;
 
@@ -15,13 +17,14 @@ const MAX_PROBLEMS: usize = 1000;
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Replaces the variables in all values of a file, except below top-level `x-` keys, which have no effect themselves.
-/// Adds problems to `problems`. Returns each variable that is not set, with its warning.
+/// Adds problems to `problems`. A variable that is not set is a warning there. Returns the error for each, in case a
+/// service uses it.
 pub(super) fn substitute(
     node: &mut Yaml,
     source: &str,
     lookup: Lookup<'_>,
     problems: &mut Vec<Diagnostic>,
-) -> Vec<(String, Diagnostic)> {
+) -> Vec<Unset> {
     let mut substitution = Substitution { source, lookup, problems, unset: Vec::new() };
     match &mut node.value {
         Value::Map(entries) => {
@@ -37,7 +40,7 @@ struct Substitution<'a> {
     source: &'a str,
     lookup: Lookup<'a>,
     problems: &'a mut Vec<Diagnostic>,
-    unset: Vec<(String, Diagnostic)>,
+    unset: Vec<Unset>,
 }
 
 impl Substitution<'_> {
@@ -60,19 +63,17 @@ impl Substitution<'_> {
         let (replaced, faults) = expand(text, self.lookup);
         for fault in faults.into_iter().take(MAX_PROBLEMS) {
             let place = self.find(fault.written(), place);
-            let (name, problem) = match &fault {
-                VariableProblem::Unset { written, .. } if is_part_of_secret(written, key, text) => {
-                    let message =
-                        "a `$` in this secret begins a variable that is not set, so a part of it is lost";
-                    (
-                        Some("***".to_owned()),
-                        Diagnostic::warning(&place, message, "write `$$` for a dollar sign"),
-                    )
-                }
-                VariableProblem::Unset { name, .. } => (Some(name.clone()), fault.at(&place)),
-                _ => (None, fault.at(&place)),
+            let is_unset = matches!(fault, VariableProblem::Unset { .. });
+            let problem = if is_unset && is_part_of_secret(fault.written(), key, text) {
+                let message =
+                    "a `$` in this secret begins a variable that is not set, so a part of it is lost";
+                Diagnostic::warning(&place, message, "write `$$` for a dollar sign")
+            } else {
+                fault.at(&place)
             };
-            self.unset.extend(name.map(|name| (name, problem.clone())));
+            if is_unset {
+                self.unset.push(Unset::new(Some(&place), &problem));
+            }
             self.problems.push(problem);
         }
         replaced
@@ -129,7 +130,7 @@ impl VariableProblem {
             Self::Unset { name, .. } => Diagnostic::warning(
                 place,
                 format!("the variable `{name}` is not set, so it is empty here"),
-                format!("set it in the environment or in `.env`, or write a default: `${{{name}:-value}}`"),
+                format!("set it in `.env` or in the environment; if it may be empty, write `${{{name}:-}}`"),
             ),
             Self::Required { name, message, .. } => {
                 let why = if message.is_empty() { String::new() } else { format!(": {message}") };

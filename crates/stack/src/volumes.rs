@@ -23,9 +23,15 @@ pub fn prepare(project: &mut Project, inventory: Option<&Inventory>) {
         .find(|stack| stack.name == project.name);
     for volume in project.root.get_mut("volumes").into_iter().flat_map(Yaml::entries_mut) {
         if let Some(share) = volume.value.get("share").cloned() {
-            project.problems.extend(
-                inventory.and_then(|inventory| on_share(volume, &share, &project.name, inventory).err()),
-            );
+            match inventory {
+                Some(inventory) => {
+                    project.problems.extend(on_share(volume, &share, &project.name, inventory).err())
+                }
+                // For a check of the files alone, it only matters that the volume is not local.
+                None => volume
+                    .value
+                    .set("driver_opts", Yaml::of_pairs([("type", Yaml::text("nfs", &share))], &share)),
+            }
         } else {
             project.problems.extend(faults(&volume.value));
             if let Some(was) = own.and_then(|stack| stack.was.as_ref()) {

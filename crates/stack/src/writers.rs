@@ -6,13 +6,9 @@ use std::path::Path;
 use skep_agent::backup::folders::is_of_the_host;
 use skep_base::words::list;
 use skep_docker::Spec;
-use skep_inventory::Diagnostic;
 use skep_inventory::model::Share;
 use skep_plan::cluster::local_files::{written_paths, written_volumes};
 use skep_plan::cluster::{Finding, Severity};
-
-use super::convert::Stack;
-use super::load::Project;
 
 /// The label of a service whose program is made for several writers.
 pub const ALLOWED: &str = "skep.several-writers";
@@ -55,12 +51,20 @@ impl<'s> Writers<'s> {
         &self.files
     }
 
-    /// Whether an earlier version of the service had these writers too.
-    pub fn were_in(&self, earlier: &Writers<'_>) -> bool {
-        self.overlap == earlier.overlap && self.files.iter().all(|name| earlier.files.contains(name))
+    /// Whether the second task only exists during an update.
+    pub fn meet_only_in_updates(&self) -> bool {
+        self.overlap == Overlap::StartFirst
     }
 
-    fn message(&self) -> String {
+    /// The key of a service in a compose file that causes it.
+    pub(crate) fn key(&self) -> &'static str {
+        match self.overlap {
+            Overlap::Replicas => "deploy.replicas",
+            Overlap::StartFirst => "deploy.update_config.order",
+        }
+    }
+
+    pub(crate) fn message(&self) -> String {
         let files: Vec<_> = self.files.iter().map(|name| format!("`{name}`")).collect();
         let when = match self.overlap {
             Overlap::Replicas => "",
@@ -70,22 +74,17 @@ impl<'s> Writers<'s> {
     }
 
     /// What to write into its compose file.
-    fn help(&self) -> String {
+    pub(crate) fn help(&self) -> String {
         let line = match self.overlap {
             Overlap::Replicas => "replicas: 1",
             Overlap::StartFirst => "order: stop-first",
         };
         format!(
-            "write `{line}` in its file; if its program is made for that, add `{ALLOWED}: \"true\"` to `deploy.labels`"
+            "write `{line}` in its file, or `:ro` if it only reads; if its program is made for that, add `{ALLOWED}: \"true\"` to `deploy.labels`"
         )
     }
 
-    /// The warning of a deploy.
-    pub fn planned(&self) -> Finding {
-        self.refused().counted_as(Severity::Warning)
-    }
-
-    /// The error of a deployment whose warnings nobody reads.
+    /// The error of a plan that would start the second task.
     pub fn refused(&self) -> Finding {
         Finding::of_service(self.service, self.message(), self.help())
     }
@@ -109,28 +108,13 @@ impl<'s> Writers<'s> {
         };
         Finding {
             remedy: vec![format!("on a manager, run `{command}`, and {}{copies}", self.help())],
-            ..self.planned()
+            ..self.refused().counted_as(Severity::Warning)
         }
     }
 }
 
-/// The warnings of `skep stack check`.
-pub fn diagnostics(project: &Project, stack: &Stack, shares: &[Share]) -> Vec<Diagnostic> {
-    let found =
-        stack.services.iter().filter_map(|service| Some((service, Writers::of(service.spec(), shares)?)));
-    let warnings = found.map(|(service, writers)| {
-        let keys = match writers.overlap {
-            Overlap::Replicas => "deploy.replicas",
-            Overlap::StartFirst => "deploy.update_config.order",
-        };
-        let written = project.root.get("services").and_then(|all| all.get(&service.key));
-        let place = written.map_or(&service.place, |written| &written.nearest(keys).place);
-        Diagnostic::warning(place, writers.message(), writers.help())
-    });
-    warnings.collect()
-}
-
-fn is_on_share(path: &Path, shares: &[Share]) -> bool {
+/// Whether a path of a node is in a mounted share.
+pub(crate) fn is_on_share(path: &Path, shares: &[Share]) -> bool {
     shares.iter().filter_map(|share| share.mount.as_ref()).any(|mount| path.starts_with(&mount.at))
 }
 
@@ -151,6 +135,7 @@ mod tests {
 
     use super::*;
     use crate::convert::convert;
+    use crate::load::Project;
 
     #[test]
     fn two_tasks_on_one_node_are_found_unless_each_has_its_own_files() {

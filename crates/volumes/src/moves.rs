@@ -3,7 +3,7 @@
 //! The labels say how far a move has come. Until the new node has the label `here`, the old node has the valid data, and
 //! a repeated move begins again. After that, only the old copy is left to remove.
 
-use skep_agent::backup::folders::overlap;
+use skep_agent::backup::folders::{is_folder, overlap};
 use skep_agent::backup::volume::{Volume, VolumeKind};
 use skep_agent::backup::{Presence, Purpose};
 use skep_base::words::{list, typed_word};
@@ -17,7 +17,7 @@ use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{PhaseName, Plan, Step};
 use skep_stack::pins;
 
-use super::catalog::{ADD_BACKUP, NO_BACKUP, only};
+use super::catalog::{NO_BACKUP, only};
 use super::failing::left_by_move;
 use super::hold::Hold;
 use super::{Catalog, Repositories, step};
@@ -57,8 +57,9 @@ pub fn give_up(catalog: &Catalog, wanted: &Move) -> Plan {
 
 fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
     // Without backups, a move can only pin the services to a node that has the volume.
-    if catalog.is_unwanted && catalog.volume(&wanted.to, &wanted.volume).is_none() {
-        return Err(Finding::new(&[], NO_BACKUP, ADD_BACKUP));
+    let is_elsewhere = catalog.valid_on(&wanted.volume).iter().any(|node| *node != wanted.to);
+    if catalog.is_unwanted && (is_elsewhere || catalog.volume(&wanted.to, &wanted.volume).is_none()) {
+        return Err(Finding::new(&[], NO_BACKUP, how_to_get_backups(&wanted.volume)));
     }
     let (from, to) = (&source(catalog, wanted)?, &wanted.to);
     let volumes = &moving_together(catalog, from, &wanted.volume);
@@ -142,6 +143,15 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
     plan.warn(hold.services.iter().filter_map(|service| paths_that_stay(service, volumes, from)));
     plan.warn(volumes.iter().filter_map(|volume| left_by_move(catalog, volume, from)));
     Ok(plan)
+}
+
+/// All that the inventory needs before a volume or folder can move.
+fn how_to_get_backups(volume: &str) -> String {
+    let rule = if is_folder(volume) { format!(", volumes: {{{volume}: freeze}}") } else { String::new() };
+    format!(
+        "add `backup: {{to: nodes, password: {{file: backup.password}}{rule}}}`, write a password into that file \
+         beside the inventory, and run `skep up`"
+    )
 }
 
 /// An old copy only goes once the new one has a backup. One on a read-only disk stays.

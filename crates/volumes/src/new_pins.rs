@@ -6,13 +6,14 @@ use std::path::Path;
 use skep_agent::backup::folders::{is_folder, rule_for};
 use skep_base::words::{list, typed_word};
 use skep_docker::{Member, Service, Spec, SwarmSnapshot, TaskState};
-use skep_inventory::backup::{Backup, VolumeRule};
+use skep_inventory::backup::VolumeRule;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::hardware::of_disk;
 use skep_plan::cluster::local_files::{data_of, own_data, uses};
 use skep_plan::cluster::volume_backups::contents;
 use skep_plan::cluster::volume_labels::Place;
+use skep_plan::plan::layout::Layout;
 use skep_plan::plan::{PhaseName, Plan};
 use skep_stack::pins::{self, NewLabel};
 
@@ -28,6 +29,10 @@ pub struct NewPins {
     pub labels: Vec<NewLabel>,
     /// Why it must not begin.
     pub problems: Vec<Finding>,
+    /// The volumes that services use without a pin, and whose real copy is not known, each with the question to the user.
+    pub undecided: Vec<(String, Finding)>,
+    /// The folders that need no pin, because they are on a file server.
+    pub on_servers: BTreeSet<String>,
     /// What the user should know.
     pub warnings: Vec<Finding>,
     /// What the nodes have answered, if they were asked.
@@ -45,23 +50,17 @@ pub fn caches<'s>(specs: impl Iterator<Item = &'s Spec>, inventory: &Inventory) 
 /// The volumes that these services are to be pinned to.
 pub fn wanted(specs: &[Spec], swarm: &SwarmSnapshot, inventory: &Inventory) -> BTreeSet<String> {
     let named_in_files = specs.iter().flat_map(pins::of);
-    let others = match &inventory.backup {
-        Some(backup) => with_one_copy(specs, swarm, backup),
-        None => with_lost_labels(specs, swarm),
-    };
-    named_in_files.chain(others).collect()
+    named_in_files.chain(with_one_copy(specs, swarm, inventory)).collect()
 }
 
-/// With backups, each volume that should exist only once gets a pin.
-fn with_one_copy(specs: &[Spec], swarm: &SwarmSnapshot, backup: &Backup) -> Vec<String> {
+/// Each volume and folder that should exist only once gets a pin.
+fn with_one_copy(specs: &[Spec], swarm: &SwarmSnapshot, inventory: &Inventory) -> Vec<String> {
     let staying = swarm.specs().filter(|running| specs.iter().all(|spec| spec.name() != running.name()));
     let data = Vec::from_iter(specs.iter().flat_map(own_data));
     let has_some = |spec: &&Spec| data.iter().any(|name| uses(spec, name) || pins::of(spec).contains(name));
     let all: Vec<_> = specs.iter().chain(staying.filter(has_some)).cloned().collect();
-    let matters = |name: &String| match rule_for(&backup.volumes, name) {
-        rule if is_folder(name) => rule.is_some_and(VolumeRule::is_copied),
-        rule => rule != Some(&VolumeRule::Cache),
-    };
+    let layout = Layout::of(inventory);
+    let matters = |name: &String| layout.stays_behind(name) || is_chosen_folder(name, inventory);
     // Services that the user keeps apart only have volumes with the same name.
     let has_common_node =
         |name: &String| swarm.members.iter().any(|member| allows(member, followers(name, &all)));
@@ -70,17 +69,10 @@ fn with_one_copy(specs: &[Spec], swarm: &SwarmSnapshot, backup: &Backup) -> Vec<
         .collect()
 }
 
-/// A node that has left the swarm and joined again has its files, but not their label.
-fn with_lost_labels(specs: &[Spec], swarm: &SwarmSnapshot) -> Vec<String> {
-    let mut volumes = Vec::new();
-    for spec in specs.iter().filter(|spec| !pins::runs_anywhere(spec)) {
-        let Some(running) = swarm.service(spec.name()) else { continue };
-        let pinned = pins::of(running.spec());
-        volumes.extend(
-            data_of(spec).filter(|name| pinned.contains(name) && !pins::is_labelled(&swarm.members, name)),
-        );
-    }
-    volumes
+/// Whether the inventory gives a folder backups.
+pub fn is_chosen_folder(name: &str, inventory: &Inventory) -> bool {
+    let mut rules = inventory.backup.iter().filter_map(|backup| rule_for(&backup.volumes, name));
+    is_folder(name) && rules.any(VolumeRule::is_copied)
 }
 
 /// Whether the services of a volume run on its labelled node, and nowhere else. No node has to be asked then.
@@ -117,6 +109,9 @@ pub fn plan(volumes: &BTreeSet<String>, specs: &[Spec], catalog: &Catalog, silen
             Ok(Answer::Labelled) => {}
             Ok(Answer::On(member)) => found.labels.push(label(volume, member)),
             Ok(Answer::New) => new.push(volume),
+            Err(question) if is_used_without_pin(volume, specs, &catalog.swarm) => {
+                found.undecided.push((volume.clone(), question));
+            }
             Err(problem) => found.problems.push(problem),
         }
     }
@@ -144,6 +139,15 @@ pub fn plan(volumes: &BTreeSet<String>, specs: &[Spec], catalog: &Catalog, silen
         );
     }
     found
+}
+
+/// Whether all services of a volume have it already, and nothing ties it to a node yet. They can go on as they are.
+fn is_used_without_pin(volume: &str, specs: &[Spec], swarm: &SwarmSnapshot) -> bool {
+    let has_it_so = |spec: &Spec| {
+        let running = swarm.service(spec.name()).map(Service::spec);
+        running.is_some_and(|running| uses(running, volume) && pins::of(running).is_empty())
+    };
+    !pins::is_labelled(&swarm.members, volume) && followers(volume, specs).all(has_it_so)
 }
 
 /// Pins services that run already, without a deployment. `via` does the steps.
@@ -269,7 +273,13 @@ impl<'a> Question<'a> {
         };
         let described = warning(volume, &nodes, &catalog.swarm, &catalog.measures, catalog.now)
             .filter(|_| !catalog.measures.is_empty());
-        described.map_or_else(plain, |found| Finding::new(&[], &found.message, found.help()))
+        let mut question =
+            described.map_or_else(plain, |found| Finding::new(&[], &found.message, found.help()));
+        if is_folder(volume) && !catalog.is_copied(volume) {
+            question.remedy =
+                vec![format!("{}; if services only read it, bind it with `:ro`", question.help())];
+        }
+        question
     }
 
     /// A volume that a file names, or that a service has used, may be on a node that does not answer.

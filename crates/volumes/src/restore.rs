@@ -5,7 +5,7 @@ mod routes;
 use std::collections::BTreeSet;
 
 use skep_agent::backup::Purpose;
-use skep_agent::backup::folders::is_folder;
+use skep_agent::backup::folders::{is_folder, rule_for};
 use skep_agent::backup::volume::{SHARE, VolumeKind, tied_groups};
 use skep_base::words::list;
 use skep_docker::{Member, Service};
@@ -37,6 +37,8 @@ pub struct Restore {
     pub into: Option<String>,
     /// Whether the files in anonymous volumes may be lost.
     pub force: bool,
+    /// Whether it is a part of a rollback, which ends with a backup of its own.
+    pub is_rollback: bool,
 }
 
 /// One volume to restore.
@@ -97,7 +99,20 @@ pub fn part(catalog: &Catalog, (Route { volume, of, on }, snapshot): &Backup, pa
     let path = format!("{}{path}", snapshot.top);
     let action =
         BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(catalog.now), path };
-    Plan::of(PhaseName::Backup, [vec![step(on, action)], stop, start].concat())
+    let backup = closing_backup(catalog, on, std::slice::from_ref(volume));
+    Plan::of(PhaseName::Backup, [vec![step(on, action)], stop, start, backup].concat())
+}
+
+/// Backs up restored volumes, so that the loss of their node does not bring back what the user has thrown away. The
+/// command of a rule would overwrite a restored dump before the user has loaded it.
+fn closing_backup(catalog: &Catalog, on: &NodeName, restored: &[String]) -> Vec<Step> {
+    let has_dump = |volume: &str| rule_for(&catalog.rules, volume).is_some_and(|rule| rule.dump().is_some());
+    let volumes =
+        Vec::from_iter(restored.iter().filter(|it| catalog.is_copied(it) && !has_dump(it)).cloned());
+    if volumes.is_empty() {
+        return Vec::new();
+    }
+    vec![step(on, BackupAction::Copy { volumes, purpose: Purpose::Arrived })]
 }
 
 /// Whether a part copies a volume that an earlier part had to restore.
@@ -140,15 +155,19 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
         fetches.push(step(on, BackupAction::Fetch { volume, of, snapshot }));
     }
     let first = &group[0].0.volume;
-    if wanted.into.is_some() || first.starts_with(SHARE) {
+    if wanted.into.is_some() {
         return Ok([fetches, swaps].concat());
+    }
+    let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();
+    let backup = if wanted.is_rollback { Vec::new() } else { closing_backup(catalog, on, &volumes) };
+    if first.starts_with(SHARE) {
+        return Ok([fetches, swaps, backup].concat());
     }
     if catalog.is_unbound(first) {
         // A container would keep the replaced files.
         let (stop, start) = catalog.around_projects(on, &catalog.replaced_with(on, first, ""));
-        return Ok([fetches, stop, swaps, start].concat());
+        return Ok([fetches, stop, swaps, start, backup].concat());
     }
-    let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();
     let (stop, start) = around(catalog, &volumes, on, wanted.force)?;
     for other in catalog.projects.keys().filter(|other| *other != on && group[0].0.of == **other) {
         catalog.refuse_project(other, &volumes)?;
@@ -162,9 +181,12 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
         route.of != *on || (is_outranked && catalog.is_single(&route.volume))
     });
     let single = Vec::from_iter(volumes.iter().filter(|volume| catalog.is_single(volume)).cloned());
-    let copy = is_foreign.then(|| step(on, BackupAction::Copy { volumes, purpose: Purpose::Arrived }));
-    Ok([fetches, stop, swaps, Vec::from_iter(catalog.begin(on, &single)), start, Vec::from_iter(copy)]
-        .concat())
+    let backup = if is_foreign {
+        vec![step(on, BackupAction::Copy { volumes, purpose: Purpose::Arrived })]
+    } else {
+        backup
+    };
+    Ok([fetches, stop, swaps, Vec::from_iter(catalog.begin(on, &single)), start, backup].concat())
 }
 
 /// The name of the volume that gets the files.

@@ -26,6 +26,7 @@ use skep_stack::compose::{self, ProjectHealth};
 use skep_stack::health::Condition;
 use skep_stack::ledger::Ledger;
 use skep_stack::on_purpose;
+use skep_stack::risks::Risk;
 use skep_stack::troubles::Troubles;
 use skep_stack::workloads;
 
@@ -52,6 +53,8 @@ pub struct LookInput<'a> {
     pub running: Option<&'a Result<SwarmSnapshot, Finding>>,
     /// Empty if `skep serve` does not run.
     pub ledger: &'a Ledger,
+    /// The risks of the compose files, if these are at hand.
+    pub risks: &'a [Risk],
 }
 
 /// The problems, causes first.
@@ -74,6 +77,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     swarm.iter().for_each(|swarm| data::add(&mut problems, input, swarm));
     problems
         .extend(swarm.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
+    problems.extend(services::risks(input.risks, swarm.unwrap_or(&unknown), &of_projects));
     problems.extend(services::of_serve(view, swarm.unwrap_or(&unknown), input.ledger, input.at));
     swarm.iter().for_each(|swarm| services::compare_with_commit(&mut problems, input.ledger, swarm));
     swarm.iter().for_each(|swarm| standby::add(&mut problems, input, swarm));

@@ -17,7 +17,8 @@ const READ: [Options; 4] = [INVENTORY, LOGIN, JSON, VERBOSE];
 /// To read all of them at once.
 const FORKS: Options = &["forks"];
 /// To show a plan, ask, and carry it out.
-const CHANGE: Options = &["yes", "quiet", "reconnect"];
+const CHANGE: Options = &["yes", "quiet", "reconnect", "trust_inventory"];
+const TRUST: Options = &["trust_inventory"];
 /// To take the run locks of the hosts.
 const LOCK: Options = &["forks", "take_over"];
 
@@ -42,12 +43,12 @@ pub(super) fn of(command: &str) -> Option<Vec<&'static str>> {
             on_nodes(&[CHANGE, DOWNLOADS])
         }
         "stack stop" | "stack rm" | "stack switch-back" | "image rm" => on_nodes(&[CHANGE]),
-        "plan" => on_nodes(&[QUIET, FORKS, TEMPLATES, DOWNLOADS, LIMIT]),
+        "plan" => on_nodes(&[TRUST, QUIET, FORKS, TEMPLATES, DOWNLOADS, LIMIT]),
         "status" | "audit" | "bundle" => on_nodes(&[QUIET, FORKS, LIMIT]),
         "node ls" | "node hardware" | "image ls" => on_nodes(&[FORKS, LIMIT]),
         "stack diff" => on_nodes(&[QUIET, DOWNLOADS]),
         "serve now" | "serve webhook" => on_nodes(&[YES]),
-        "stack exec" => here(&[INVENTORY, LOGIN, VERBOSE, LIMIT]),
+        "stack exec" => here(&[INVENTORY, LOGIN, VERBOSE, LIMIT, TRUST]),
         "init" | "ssh" => here(&[INVENTORY, LOGIN, VERBOSE]),
         "stack import" | "stack ls" | "stack ps" | "stack logs" | "outdated" | "volume ls" | "volume get"
         | "serve" | "serve status" | "serve log" | "serve diff" | "serve pause" | "serve resume" => {

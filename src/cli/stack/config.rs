@@ -8,7 +8,7 @@ use skep_inventory::{Inventory, Severity};
 use skep_stack::config::config;
 use skep_stack::convert::convert;
 use skep_stack::load::load;
-use skep_stack::{style, writers};
+use skep_stack::style;
 use skep_view::report::{Level, finding};
 
 use crate::run::exit;
@@ -16,7 +16,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::{self, load_without_files};
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
-use crate::run::stack::project::{request, told, with_devices};
+use crate::run::stack::project::{converted_for, request, told};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Check {
@@ -73,15 +73,11 @@ pub(super) fn check(common: &Common, files: &Check) -> Result<u8, Failure> {
     let request = request(inventory.as_ref(), files.stack.as_deref(), &files.sources)?;
     let nearby = inventory.is_none().then(|| inputs::read(&common.inventory).ok()).flatten();
     let known = inventory.as_ref().or(nearby.as_ref().map(|loaded| &loaded.inventory));
-    let (mut project, stack) = with_devices(&request, inventory.as_ref(), known);
-    let shares = known.map(|inventory| inventory.shares.clone()).unwrap_or_default();
+    let (mut project, stack) = converted_for(&request, inventory.as_ref(), known);
+    project.problems.append(&mut project.risks);
     let is_in_swarm =
         inventory.as_ref().is_none_or(|inventory| inventory.compose_on(&project.name).is_none());
-    let mut advice = Vec::new();
-    if is_in_swarm {
-        project.problems.extend(writers::diagnostics(&project, &stack, &shares));
-        advice = style::advice(&Vec::from_iter(&stack.services));
-    }
+    let advice = if is_in_swarm { style::advice(&Vec::from_iter(&stack.services)) } else { Vec::new() };
     if printer.json() {
         let found: Vec<_> =
             project.problems.iter().map(|problem| project.sources.diagnostic(problem)).collect();

@@ -13,7 +13,7 @@ use skep_watch::{Problem, ProblemKind, Subject};
 
 use crate::run::failure::Failure;
 use crate::run::nodes::{manager, old_machines};
-use crate::run::{Fleet, Run};
+use crate::run::{Fleet, Run, stack_files};
 use monitor::{HostAnswers, Judgement, Monitor};
 
 /// How long a host may take to answer in a repeated look. The others are shown without it.
@@ -33,7 +33,9 @@ pub(crate) struct Watched<'a> {
 impl<'a> Watched<'a> {
     /// Connects to the hosts, and reads them.
     pub(crate) async fn connect(run: &'a Run<'a>) -> Result<Self, Failure> {
-        Ok(Self { run, fleet: run.observe(false).await?, monitor: Monitor::default(), tried: Instant::now() })
+        let mut monitor = Monitor::default();
+        monitor.risks = stack_files::risks_of(run.inventory);
+        Ok(Self { run, fleet: run.observe(false).await?, monitor, tried: Instant::now() })
     }
 
     /// Judges what was read last. A manager may take `limit` to list the services.

@@ -57,7 +57,7 @@ pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) ->
     pull::carry_out(flow.connections(), &[transfer], false).await.map_err(pull::before_any_change)?;
     record(&manager, &observed, &pushed).await?;
     flow.run.note(&format!(
-        "The next `skep stack deploy` or `skep up` gives this image to the services with {}.",
+        "The next `skep stack deploy` or `skep up --pull` gives this image to the services with {}.",
         pushed.name
     ));
     Ok(flow.end_on_swarm(code, None))

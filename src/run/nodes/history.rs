@@ -14,7 +14,8 @@ use skep_plan::cluster::{LocalHistory, REVISIONS_LABEL};
 use skep_plan::plan::swarm::{SwarmAction, old_inventory, outsiders};
 use skep_plan::plan::undo::PastAction;
 
-use crate::run::{Fleet, Run};
+use crate::run::failure::Failure;
+use crate::run::{Fleet, Run, exit};
 
 impl Run<'_> {
     /// Reads the parts of the history that matter for these hosts. A healthy swarm needs no journal.
@@ -33,6 +34,17 @@ impl Run<'_> {
         }
         read_journals(&mut history);
         history
+    }
+
+    /// Fails if the user's inventory is older than the one that the swarm follows.
+    pub(crate) fn refuse_old_inventory(&self, revisions: &Revisions) -> Result<(), Failure> {
+        let Some(file) = &self.file.state else { return Ok(()) };
+        match old_inventory::older(self.inventory, file, revisions) {
+            Some(refusal) if !self.common.trust_inventory => {
+                Err(Failure::new(exit::REFUSED, &refusal.message).help(refusal.help()))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Lets the swarm remember that it follows `inventory`, which is in `file`. An old copy is not remembered.

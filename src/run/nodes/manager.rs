@@ -6,11 +6,13 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use skep_agent::host::Fault;
-use skep_docker::SwarmSnapshot;
+use skep_docker::{Settings, SwarmSnapshot};
 use skep_event::{Event, Sink};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::{self, HostSession};
 use skep_inventory::model::Node;
+use skep_plan::cluster::REVISIONS_LABEL;
+use skep_plan::cluster::revisions::Revisions;
 
 use crate::run::failure::Failure;
 use crate::run::{Fleet, Run, exit};
@@ -44,6 +46,12 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Swar
     let help = faults.first().and_then(|fault| fault.help.as_deref());
     let general = "`skep status` shows the swarm; `skep up` makes it";
     Err(failure.help(help.map_or(general.to_owned(), |help| format!("{help}. {general}"))))
+}
+
+/// Fails if the user's inventory is older than the one that this manager's swarm follows.
+pub(crate) async fn refuse_old_inventory(run: &Run<'_>, manager: &Manager) -> Result<(), Failure> {
+    let swarm = Settings::of(&manager.api().get("read the swarm", "/swarm").await?);
+    run.refuse_old_inventory(&Revisions::read(swarm.labels().get(REVISIONS_LABEL)))
 }
 
 /// The manager that answers for the swarm, of those that a run has reached.

@@ -61,9 +61,16 @@ pub(super) async fn warn_of_anonymous(
     let first_node = |name: &&str| swarm.runs_on(swarm.service(name)?).into_iter().map(Member::name).min();
     let nodes = new.iter().filter_map(first_node).map(NodeName::from).collect();
     let found = task_files(&connections, &new, &nodes).await.into_values().flat_map(|files| files.anonymous);
-    let found = found.filter(|it| !planned.work.iter().any(|work| anonymous::is_kept(it, &work.spec)));
-    let lines = found.map(|it| {
-        finding(Level::Warning, &anonymous::of_new(&it), connections.run.common.printer().stderr())
+    let lines = found.filter_map(|volume| {
+        let spec = &planned.work.iter().find(|work| work.name() == volume.service)?.spec;
+        let line = || {
+            finding(
+                Level::Warning,
+                &anonymous::of_new(&volume, spec),
+                connections.run.common.printer().stderr(),
+            )
+        };
+        (!anonymous::is_settled(&volume, spec)).then(line)
     });
     BTreeSet::from_iter(lines).iter().for_each(|line| connections.run.note(line));
 }

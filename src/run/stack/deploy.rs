@@ -10,18 +10,19 @@ use skep_exec::apply::stack::{self, Contents, Manager, Resolve};
 use skep_gate::deployment::{Deployment, DeploymentFacts};
 use skep_gate::{Allowed, Origin, StackChange};
 use skep_plan::plan::layout::Layout;
+use skep_plan::rules::kernel;
 use skep_stack::convert::{Service, Stack};
 use skep_stack::jobs::cronjob;
 use skep_stack::taken_back::Rejected;
 use skep_volumes::before_update::{Precaution, announce, only_copied};
 
-use skep_stack::addresses;
 use skep_stack::load::Project;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Options, StackPlan, Versions};
 use skep_stack::plugins::{Plugin, missing};
 use skep_stack::sync::findings;
 use skep_stack::sync::services::{Delivery, ServiceFiles};
+use skep_stack::{addresses, reach};
 use skep_view::report::Cue;
 
 use crate::run::failure::Failure;
@@ -40,7 +41,7 @@ use crate::run::stack::{
     afterwards, folders, hosts, labels, new_entry, permissions, plugins, project, served, share_volumes,
     switch, taken_back,
 };
-use crate::run::volume::before_update::{self, IfBackupFails};
+use crate::run::volume::before_update;
 use crate::run::volume::standby;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, execute, exit, gate, image, sync};
@@ -166,6 +167,7 @@ impl<'a> Prepared<'a> {
             notes,
             if_changed,
             is_held,
+            without_ip_vs: kernel::without_ip_vs(&connections.fleet.hosts),
             ..DeploymentFacts::default()
         };
         let mut deployment = Deployment {
@@ -271,7 +273,10 @@ async fn ask_nodes(
     }
     let work = &first.change.planned.work.clone();
     let in_encrypted_networks = deployment.encrypted_networks(work, members).into_values().flatten();
-    hosts::ask(connections, work, members, in_encrypted_networks, &mut deployment.facts).await;
+    let links = if work.is_empty() { Vec::new() } else { reach::links(deployment.stack) };
+    let with_links = links.iter().flat_map(|link| link.nodes(members));
+    hosts::ask(connections, work, members, in_encrypted_networks.chain(with_links), &mut deployment.facts)
+        .await;
     for name in missing(work, members).into_keys().filter(|name| Plugin::is_managed(name)) {
         let plugin = plugins::with_rights(manager, &name, logins).await;
         deployment.facts.plugins.insert(name, plugin);
@@ -309,7 +314,7 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
     let (flow, manager, observed) =
         Workflow::begin_on_swarm(common, &inventory, Command::StackDeploy).await?;
     if served::is_served(&flow.run, &read.1.name)
-        && !arguments.trust_inventory
+        && !common.trust_inventory
         && let Some(refusal) = served::behind(&flow.run, &manager).await
     {
         return Err(Failure::new(exit::REFUSED, &refusal.message).help(refusal.help()));
@@ -369,19 +374,13 @@ impl Files {
 pub(crate) struct DeployMode<'t> {
     pub(crate) sends_logins: bool,
     pub(crate) limit: Duration,
-    pub(crate) if_backup_fails: IfBackupFails,
     /// None if no other stack is deployed meanwhile.
     pub(super) turn: Option<&'t Turn>,
 }
 
 impl DeployMode<'_> {
     pub(crate) fn alone(limit: Duration) -> Self {
-        Self { sends_logins: true, limit, if_backup_fails: IfBackupFails::Ask, turn: None }
-    }
-
-    /// The same if nobody can be asked.
-    pub(crate) fn unattended(self) -> Self {
-        Self { if_backup_fails: IfBackupFails::Wait, ..self }
+        Self { sends_logins: true, limit, turn: None }
     }
 }
 
@@ -435,7 +434,7 @@ async fn deploy_to_swarm(
         .await?;
     plugins::install(flow.connections(), manager, planned, logins).await?;
     let connections = flow.connections();
-    Box::pin(before_update::before_deployment(connections, precautions, how.if_backup_fails)).await?;
+    Box::pin(before_update::before_deployment(connections, precautions)).await?;
     Box::pin(sync::deployment::write(connections, files)).await?;
     // A switch has stopped containers, and may have to start them again at once.
     let turn = how.turn.filter(|_| change.switch.containers.is_empty());

@@ -1,6 +1,7 @@
 //! `skep stack exec`: runs a command in a task, through the engine of the task's node.
 
 use std::io;
+use std::time::Duration;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
@@ -10,6 +11,7 @@ use skep_event::Command;
 use skep_exec::fleet::HostSession;
 use skep_plan::cluster::Choices;
 use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::time::timeout;
 
 use crate::run::console::terminal::{self, Terminal};
 use crate::run::failure::Failure;
@@ -25,6 +27,9 @@ use crate::run::{Run, exit};
 
 /// Starts the best shell that an image has.
 const SHELL: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
+
+/// How long the command for a project waits for a manager. That is enough to try three of them.
+const FOR_MANAGER: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Args)]
 pub(crate) struct Exec {
@@ -44,9 +49,14 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackExec)?;
     let (service, replica) = arguments.service.split_once('.').unwrap_or((&arguments.service, "1"));
     if let Some(project) = Selection::of(&inventory, service, &[]) {
+        // A project needs no manager. If one answers, it knows whether the project has moved.
+        if let Ok(Ok((_session, manager, _))) = timeout(FOR_MANAGER, manager::connect(&run)).await {
+            manager::refuse_old_inventory(&run, &manager).await?;
+        }
         return Box::pin(in_project(run, &project, replica, arguments)).await;
     }
-    let (mut session, _, swarm) = manager::connect(&run).await?;
+    let (mut session, manager, swarm) = manager::connect(&run).await?;
+    manager::refuse_old_inventory(&run, &manager).await?;
     if let Some(project) = Selection::of(&inventory, &select::full_name(&swarm, service)?, &[]) {
         return Box::pin(in_project(run, &project, replica, arguments)).await;
     }
@@ -59,7 +69,6 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
     until_stopped(&run, &session, task.container_id().unwrap_or_default(), arguments).await
 }
 
-/// Needs no manager.
 async fn in_project(
     run: Run<'_>,
     project: &Selection<'_>,

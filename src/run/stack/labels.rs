@@ -1,15 +1,17 @@
 //! Chooses a node for each volume that a stack follows, if no node has that label yet.
 
-use skep_agent::backup::folders::is_folder;
+use std::collections::BTreeSet;
+
 use skep_agent::backup::new_folders;
 use skep_base::words::list;
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_exec::fleet::agent_commands::AgentCommands;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
+use skep_plan::cluster::local_files::is_on_server;
 use skep_stack::convert::Stack;
 use skep_stack::local_files::used_on;
-use skep_stack::pins::{self, NewLabel};
+use skep_stack::pins::NewLabel;
 use skep_volumes::new_pins::{self, NewPins};
 use skep_volumes::{Catalog, renames};
 
@@ -29,18 +31,17 @@ pub(super) async fn plan(
         return NewPins { problems: vec![problem], ..NewPins::default() };
     }
     let mut volumes = new_pins::wanted(specs, swarm, inventory);
-    let is_labelled = |volume: &str| swarm.members.iter().any(|node| pins::place(node, volume).is_some());
-    volumes.retain(|volume| {
-        if inventory.backup.is_some() { !new_pins::is_settled(volume, swarm) } else { !is_labelled(volume) }
-    });
+    volumes.retain(|volume| !new_pins::is_settled(volume, swarm));
+    // A folder on a file server is the same everywhere.
+    let mut on_servers: BTreeSet<_> =
+        volumes.extract_if(.., |name| is_on_server(name, &connections.fleet.hosts)).collect();
     if volumes.is_empty() {
-        return NewPins::default();
+        return NewPins { on_servers, ..NewPins::default() };
     }
     let catalog = catalog::for_deployment(connections, swarm, &Vec::from_iter(volumes.clone()), specs).await;
-    // A folder on a file server is the same everywhere.
     let is_remote =
         |name: &String| catalog.measures.iter().any(|((_, own), measure)| own == name && measure.is_remote);
-    volumes.retain(|name| !is_remote(name));
+    on_servers.extend(volumes.extract_if(.., is_remote));
     if connections.run.common.caller == Caller::ServeAlone {
         // It cannot look at folders. It deploys no service with an unplaced one, but compares it with the swarm.
         volumes.retain(|name| {
@@ -56,7 +57,7 @@ pub(super) async fn plan(
     let is_new = |volume: &&str| catalog.volumes.values().flatten().all(|own| own.name != *volume);
     let new: Vec<_> = found.labels.iter().map(|label| &*label.volume).filter(is_new).collect();
     found.warnings.extend(renames::leftover(stack, &new, swarm, inventory));
-    NewPins { catalog: Some(catalog), ..found }
+    NewPins { catalog: Some(catalog), on_servers, ..found }
 }
 
 /// The first label decides which data a service gets. A member that runs may have newer ones than its backups show.
@@ -75,8 +76,7 @@ fn unread_members(connections: Connections<'_>, catalog: &Catalog, labels: &[New
 
 /// Lets the backups of each node know the folders that have got their label there.
 pub(super) async fn note_folders(connections: Connections<'_>, labels: &[NewLabel]) {
-    let is_copied =
-        |label: &&NewLabel| connections.run.inventory.backup.is_some() && is_folder(&label.volume);
+    let is_copied = |label: &&NewLabel| new_pins::is_chosen_folder(&label.volume, connections.run.inventory);
     for label in labels.iter().filter(is_copied) {
         // If this fails, the next backup finds the folder by its container.
         connections.run(&|node| node.0 == label.node, new_folders::COMMAND, &label.volume).await;

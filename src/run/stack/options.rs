@@ -36,7 +36,7 @@ pub(crate) struct Files {
 pub(crate) struct Deploy {
     #[command(flatten)]
     pub(crate) files: Files,
-    /// Send your registry logins to the nodes; the swarm stores them with the services [default: true]
+    /// Send your registry logins to the nodes; the swarm stores one only if its registry demands it [default: true]
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) with_registry_auth: Option<bool>,
     /// End at once, without waiting for the tasks
@@ -45,9 +45,6 @@ pub(crate) struct Deploy {
     /// Seconds that a service may take until it runs
     #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = seconds)]
     pub(crate) timeout: Duration,
-    /// Deploy your files although `skep serve` has a commit that your checkout lacks
-    #[arg(long)]
-    pub(crate) trust_inventory: bool,
 }
 
 impl Deploy {
@@ -61,13 +58,7 @@ impl Deploy {
             resolve_image: Resolve::Never,
             conflicts: Default::default(),
         };
-        Self {
-            files,
-            with_registry_auth: None,
-            detach: None,
-            timeout: Duration::from_secs(120),
-            trust_inventory: false,
-        }
+        Self { files, with_registry_auth: None, detach: None, timeout: Duration::from_secs(120) }
     }
 }
 

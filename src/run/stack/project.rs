@@ -11,7 +11,7 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack_files::Sources;
-pub(crate) use crate::run::stack_files::{converted, request, with_devices};
+pub(crate) use crate::run::stack_files::{converted, converted_for, request};
 
 /// Reads a stack's files, and prints what is wrong with them.
 pub(crate) fn read(

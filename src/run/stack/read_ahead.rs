@@ -11,6 +11,7 @@ use skep_stack::login::Logins;
 use skep_stack::plan::Options;
 
 use super::compose::deploy;
+use super::taken_back;
 use crate::run::failure::Failure;
 use crate::run::image::resolve::{self, Question};
 use crate::run::nodes::connections::Connections;
@@ -23,12 +24,11 @@ pub(super) async fn read(
     connections: Connections<'_>,
     manager: &Manager,
     stacks: &[&(Project, Stack)],
-    when: Resolve,
 ) -> Result<(SwarmSnapshot, Manager), Failure> {
     let early = &connections.access.early;
     early.forget();
     let (of_swarm, projects, serve) = tokio::join!(
-        Box::pin(of_swarm(connections, manager, stacks, when)),
+        Box::pin(of_swarm(connections, manager, stacks)),
         Box::pin(deploy::read_all(connections, stacks)),
         Box::pin(OnHosts::read(connections, connections.run.inventory)),
     );
@@ -45,7 +45,6 @@ async fn of_swarm(
     connections: Connections<'_>,
     manager: &Manager,
     stacks: &[&(Project, Stack)],
-    when: Resolve,
 ) -> Result<(SwarmSnapshot, Manager), Failure> {
     manager.api().pipeline_snapshots();
     let (swarm, registries) = tokio::join!(manager.snapshot(), resolve::registries(connections, manager));
@@ -59,7 +58,7 @@ async fn of_swarm(
     let questions = Vec::from_iter(stacks.iter().zip(&logins).map(|((_, stack), logins)| Question {
         stack,
         of_project: &[],
-        when,
+        when: when_to_resolve(connections, &swarm, stack),
         logins,
     }));
     let options = &Options::default();
@@ -77,6 +76,15 @@ async fn of_swarm(
     // For the stage about the stacks that are not in the inventory.
     early.put(CLUSTER, swarm.clone());
     Ok((swarm, comparing))
+}
+
+/// A tag keeps the image that runs, unless the user asks for a newer one.
+pub(super) fn when_to_resolve(connections: Connections<'_>, swarm: &SwarmSnapshot, stack: &Stack) -> Resolve {
+    let updates = &connections.run.common.updates;
+    let is_own = |name: &String| stack.services.iter().any(|service| service.name == *name);
+    let is_retried =
+        !updates.retry_image.is_empty() && taken_back::of(connections, swarm).retried.iter().any(is_own);
+    if updates.pull || is_retried { Resolve::Always } else { Resolve::Changed }
 }
 
 /// The logins of each stack. Most have the same, and a credential helper should run once for those.

@@ -26,7 +26,7 @@ use crate::run::stack::select::{self, Chosen};
 use crate::run::stack::stop;
 use crate::run::stack::taken_back::{self, ImageChange};
 use crate::run::sync::supply;
-use crate::run::volume::before_update::{self, IfBackupFails};
+use crate::run::volume::before_update;
 use crate::run::volume::standby;
 use crate::run::workflow::Workflow;
 use crate::run::{execute, gate};
@@ -78,7 +78,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     let with_data = BTreeSet::from_iter(all.iter().map(|precaution| precaution.service.clone()));
     let precautions = before_update::of_undone_rollback(connections, &swarm, all);
     let roll_back = async |executor: &StackExecutor<'_>| {
-        Box::pin(before_update::before_deployment(connections, &precautions, IfBackupFails::Ask)).await?;
+        Box::pin(before_update::before_deployment(connections, &precautions)).await?;
         let label = FileLabel::Placed(&inventory.files);
         let specs = change.planned.work.iter().map(|work| &work.spec);
         Box::pin(supply::before_other_files(connections, label, specs, &swarm)).await?;

@@ -172,6 +172,13 @@ impl Stacks {
         }
     }
 
+    /// Fails if a stack has a risk, and prints its lines.
+    pub(crate) fn refuse_risks(&self, common: &Common) -> Result<(), Failure> {
+        self.0.iter().try_for_each(|(project, _)| {
+            project::told(project, &Vec::from_iter(&project.risks), &common.printer())
+        })
+    }
+
     /// Fails if `skep serve` would refuse each commit with these stacks.
     pub(crate) fn check_for_serve(&self, inventory: &Inventory) -> Result<(), Failure> {
         match &inventory.serve {
@@ -228,8 +235,7 @@ async fn prepare_all<'a>(
     if stacks.is_empty() {
         return Ok(Default::default());
     }
-    let (mut swarm, manager) =
-        read_ahead::read(connections, manager, stacks, when_to_resolve(connections)).await?;
+    let (mut swarm, manager) = read_ahead::read(connections, manager, stacks).await?;
     taken_back::check_retries(connections, &swarm)?;
     let mut plans = Vec::new();
     for read in stacks {
@@ -257,20 +263,8 @@ pub(super) async fn prepare<'a>(
     read: &'a (Project, Stack),
 ) -> Result<Prepared<'a>, Failure> {
     let options = Options { prune: true, ..Options::default() };
-    // As with `docker compose up`, a project keeps its images.
-    let is_project = connections.run.inventory.compose_on(&read.0.name).is_some();
-    let prefix = format!("{}_", read.0.name);
-    let is_retried = taken_back::of(connections, swarm).retried.iter().any(|name| name.starts_with(&prefix));
-    let resolve = if is_project && !is_retried && !connections.run.common.updates.pull {
-        Resolve::Changed
-    } else {
-        when_to_resolve(connections)
-    };
+    let resolve = read_ahead::when_to_resolve(connections, swarm, &read.1);
     Prepared::make(connections, manager, swarm, read, resolve, &options, None).await
-}
-
-fn when_to_resolve(Connections { run, .. }: Connections<'_>) -> Resolve {
-    if run.policy.keeps_images { Resolve::Changed } else { Resolve::Always }
 }
 
 /// The note for a project whose node is off on purpose.
@@ -304,6 +298,7 @@ pub(super) fn intended(connections: Connections<'_>, (project, stack): &(Project
     let view = connections.view();
     if view.membership().standings.values().all(|standing| *standing == NodeStanding::Outside) {
         let mut plan = StackPlan::in_new_swarm(stack);
+        plan.problems.extend(stack.risks.iter().map(|risk| risk.finding.clone()));
         jobs::add_next_runs(
             &mut plan,
             stack.services.iter().map(|service| service.spec()),

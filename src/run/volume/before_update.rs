@@ -23,21 +23,13 @@ use skep_stack::ledger::Ledger;
 use skep_stack::taken_back::is_rejected;
 use skep_volumes::before_update::{self, LABEL, Precaution};
 
-use crate::run::console::ask;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
+use crate::run::options::Caller;
 
-/// The code of the failure. Nothing has changed, and each later poll tries again.
+/// The code with which `skep serve` learns of a failed backup. Nothing has changed, and each later poll tries again.
 pub(crate) const WAITS: u8 = exit::PENDING;
-
-/// What a deployment does if the backup before it fails.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum IfBackupFails {
-    Ask,
-    /// It fails with [`WAITS`].
-    Wait,
-}
 
 /// What a change of services needs.
 pub(crate) fn of_change(change: &StackChange, swarm: &SwarmSnapshot, layout: &Layout) -> Vec<Precaution> {
@@ -109,46 +101,25 @@ pub(crate) async fn after_rollback(connections: Connections<'_>, stack: &str, re
 pub(crate) async fn before_deployment(
     connections: Connections<'_>,
     precautions: &[Precaution],
-    if_it_fails: IfBackupFails,
 ) -> Result<(), Failure> {
     let run = connections.run;
+    let code = if run.common.caller == Caller::User { exit::FAILED } else { WAITS };
     for precaution in precautions {
-        let service = &precaution.service;
-        let (node, cause) = match try_backup(&connections, &precaution.job(), &precaution.nodes).await {
-            Ok(()) => {
-                // The plan of a rescue does not have the lines of each service.
-                let way_back = precaution.way_back().map(|command| format!(", for `{command}`"));
-                run.note(&format!("{service}: backed up its data{}", way_back.unwrap_or_default()));
-                continue;
-            }
-            Err(failed) => failed,
-        };
-        if if_it_fails == IfBackupFails::Wait {
-            return Err(waits(service, node, &cause));
-        }
-        let effect = if precaution.is_retry {
-            "the way back leads to before the first try"
-        } else {
-            "its update has no way back"
-        };
-        let message = format!("the backup of {service} on {node} has failed, so {effect}: {cause}");
-        run.warn(
-            &Finding::warning(message)
-                .remedy(format!("check the backup with `skep volume backup --limit {node}`")),
-        );
-        if !ask::go_ahead(run, &format!("Update {service} without a backup?"), "it keeps its image") {
-            return Err(Failure::failed(format!("{service} is not updated, because its backup has failed")));
-        }
+        let done = try_backup(&connections, &precaution.job(), &precaution.nodes).await;
+        done.map_err(|(node, cause)| waits(code, &precaution.service, node, &cause))?;
+        // The plan of a rescue does not have the lines of each service.
+        let way_back = precaution.way_back().map(|command| format!(", for `{command}`"));
+        run.note(&format!("{}: backed up its data{}", precaution.service, way_back.unwrap_or_default()));
     }
     Ok(())
 }
 
-/// The same for an update that nobody watches.
+/// The same for an update of `skep serve` without a commit.
 pub(crate) async fn back_up(nodes: &dyn AgentCommands, precautions: &[Precaution]) -> Result<(), Failure> {
     for precaution in precautions {
         try_backup(nodes, &precaution.job(), &precaution.nodes)
             .await
-            .map_err(|(node, cause)| waits(&precaution.service, node, &cause))?;
+            .map_err(|(node, cause)| waits(WAITS, &precaution.service, node, &cause))?;
     }
     Ok(())
 }
@@ -173,11 +144,11 @@ async fn try_backup<'p>(
     Ok(())
 }
 
-fn waits(service: &str, node: &NodeName, cause: &str) -> Failure {
+fn waits(code: u8, service: &str, node: &NodeName, cause: &str) -> Failure {
     let help = format!(
-        "check the backup with `skep volume backup --limit {node}`, or do without it by the label `{LABEL}: \"false\"`"
+        "check the backup with `skep volume backup --limit {node}`, or do without it: write `{LABEL}: \"false\"` under its `deploy.labels`"
     );
-    Failure::new(WAITS, format!("the update of {service} waits for a backup on {node}: {cause}")).help(help)
+    Failure::new(code, format!("the update of {service} waits for a backup on {node}: {cause}")).help(help)
 }
 
 /// After an update has failed: names the way back, and notes which images that has to reject.

@@ -24,13 +24,10 @@ use crate::run::{Run, exit};
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
 
-/// Begins a run about the stacks. With backups, the facts of the nodes say which of them has which volume, if
-/// `skep serve` has a login to them.
+/// Begins a run about the stacks. The facts of the nodes say which of them has which volume.
 pub(super) async fn workflow<'r>(reconciler: &Reconciler, run: Run<'r>, stack: &str) -> Workflow<'r> {
     let mut flow = Workflow::without_hosts(run);
-    if flow.run.inventory.backup.is_some() {
-        flow.fleet.hosts = reconciler.nodes.look().await;
-    }
+    flow.fleet.hosts = reconciler.nodes.look().await;
     if !reconciler.installation.settings.policy.hosts {
         flow.access.limited = Some(reconciler.nodes.clone());
         let given = reconciler.installation.settings.host_sums.get(&project_key(stack));

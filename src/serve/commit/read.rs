@@ -24,9 +24,6 @@ use crate::serve::checkout::Checkout;
 use crate::serve::installed;
 use crate::serve::reconcile::Reconciler;
 
-const SET_VARIABLE: &str = "commit its value in `.env`; if git should not have that file, name it in `serve.files` and run \
-                            `skep up`; `${NAME:-}` accepts an empty value";
-
 pub(super) struct CommitFiles {
     /// The options of a run with this inventory.
     pub(super) common: Common,
@@ -65,10 +62,9 @@ pub(super) async fn files(
     let inventory = WholeInventory::of(&common, inventory).await?;
     let mut stacks = Vec::new();
     for named in &inventory.stacks {
-        let (mut project, stack) = read_stack(&inventory, &named.name, checkout).await?;
+        let (project, stack) = read_stack(&inventory, &named.name, checkout).await?;
         refuse_untracked(project.files(&stack), &folder, checkout, ledger)?;
         refuse_files_of_manager(&local::paths(&project, &inventory), &named.name, checkout)?;
-        project.refuse_unset(SET_VARIABLE);
         project::told(&project, &Vec::from_iter(&project.problems), &common.printer())?;
         stacks.push((project, stack));
     }

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use ring::hmac::Key;
@@ -9,6 +10,7 @@ use skep_agent::host::locked;
 use skep_docker::{Member, Spec, SwarmSnapshot, of_stack, request};
 use skep_event::{Command, Event};
 use skep_exec::apply::stack::Resolve;
+use skep_plan::cluster::local_files::{moves_between, uses};
 use skep_plan::cluster::placement::eligible;
 use skep_plan::plan::serve::{files_key, project_key};
 use skep_stack::convert::{Service, Stack};
@@ -16,6 +18,7 @@ use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
 use skep_stack::on_purpose;
 use skep_stack::plan::Options;
+use skep_stack::project::local;
 use skep_stack::taken_back::have_same_tag;
 use skep_stack::{pins, replaces};
 use skep_volumes::new_pins;
@@ -88,7 +91,7 @@ impl Deployment<'_> {
             return Ok(());
         }
         let swarm = self.reconciler.manager.task_snapshot().await?;
-        if self.has_to_wait(stack, &changed, &swarm, &mut findings.borrow_mut()) {
+        if self.has_to_wait(read, &changed, &swarm, &mut findings.borrow_mut()) {
             findings.borrow_mut().waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
             return Ok(());
         }
@@ -112,7 +115,7 @@ impl Deployment<'_> {
     /// Whether these services wait for a node, or for `skep up`.
     fn has_to_wait(
         &self,
-        stack: &Stack,
+        (project, stack): &(Project, Stack),
         changed: &BTreeSet<String>,
         swarm: &SwarmSnapshot,
         findings: &mut Findings,
@@ -133,7 +136,7 @@ impl Deployment<'_> {
         }
         let due = stack.services.iter().filter(|service| changed.contains(&service.key));
         let specs: Vec<_> = due.map(|service| service.spec().clone()).collect();
-        specs.iter().any(|spec| self.needs_up(spec, swarm)) || self.cannot_pin(&specs, swarm)
+        specs.iter().any(|spec| self.needs_up(spec, swarm)) || self.cannot_pin(project, &specs, swarm)
     }
 
     /// A commit that names another tag ends a rejection, so that a later commit can try that image again.
@@ -177,15 +180,20 @@ impl Deployment<'_> {
 
     /// Whether a service must be pinned to a folder that the limited login cannot look for. Without its pin, it could start
     /// on a node where that folder is empty.
-    fn cannot_pin(&self, specs: &[Spec], swarm: &SwarmSnapshot) -> bool {
+    fn cannot_pin(&self, project: &Project, specs: &[Spec], swarm: &SwarmSnapshot) -> bool {
         if self.reconciler.installation.settings.policy.hosts {
             return false;
         }
         let inventory = &self.files.inventory;
-        let followed = new_pins::wanted(specs, swarm, inventory);
-        followed
-            .iter()
-            .any(|name| new_pins::is_unplaced_folder(name, swarm) && !new_pins::is_in_share(name, inventory))
+        let sent = local::paths(project, inventory);
+        let may_move = |name: &str| {
+            specs.iter().any(|spec| uses(spec, name) && !moves_between(spec, &swarm.members).is_empty())
+        };
+        let mut followed = new_pins::wanted(specs, swarm, inventory);
+        followed.retain(|name| !new_pins::is_in_share(name, inventory) && !sent.contains(Path::new(name)));
+        // A constraint is enough until the next `skep up`, unless backups may have the files.
+        followed.retain(|name| may_move(name) || new_pins::is_chosen_folder(name, inventory));
+        followed.iter().any(|name| new_pins::is_unplaced_folder(name, swarm))
     }
 
     /// A restart would give the service its old files, and `skep up` would not restart it again.
@@ -214,7 +222,7 @@ impl Deployment<'_> {
         }
         let mut prepared = prepared?;
         prepared.runs_beside(slot.beside());
-        let done = carry_out(&flow, &self.reconciler.manager, &prepared, slot.mode().unattended()).await;
+        let done = carry_out(&flow, &self.reconciler.manager, &prepared, slot.mode()).await;
         held.release();
         let went_well = match done {
             // It has gone back to its last files, and another try would only stop it again.

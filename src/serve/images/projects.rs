@@ -166,7 +166,7 @@ async fn update(
     let refusals =
         || String::from_iter(shown.problems.first().map(|it| format!("{}; {}", it.message, it.help())));
     let work = work.ok_or_else(|| Failure::failed(refusals()))?;
-    let how = DeployMode::alone(START_LIMIT).unattended();
+    let how = DeployMode::alone(START_LIMIT);
     let state = match Box::pin(work.carry_out(flow.connections(), manager, how)).await {
         Ok(_) => ImageState::Deployed,
         Err(failure) if skep_agent::host::locked(&causes).is_empty() => return Err(failure),

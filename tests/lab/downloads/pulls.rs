@@ -40,7 +40,7 @@ fn run() {
         run.never("Plan").never("cannot look up");
     }
     registry::publish(bench, "n1", "app/1", "2");
-    skep("up").exits(0);
+    skep("up --pull").exits(0);
     skep("stack deploy project").exits(0);
     assert_eq!(
         bench.on("n1", "for id in $(docker ps -qf name=app); do docker exec $id cat /version; done"),

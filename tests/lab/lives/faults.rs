@@ -40,9 +40,6 @@ impl Disturbance {
     pub(super) fn happen(self, home: &mut Home, skep: &mut Child) {
         let Self { after, board, event } = self;
         thread::sleep(after);
-        if !self.spares_nodes() {
-            home.let_untied_stray();
-        }
         home.note(&format!("after {after:?}: {event:?} ({board})"));
         let ports = |verb| {
             format!("for port in dport sport; do iptables {verb} INPUT -p tcp --$port 2377 -j DROP; done")
@@ -65,7 +62,6 @@ pub(super) fn working(home: &Home, random: &mut Random) -> Option<Node> {
 /// Notes a fault before it happens.
 pub(super) fn announce(home: &mut Home, what: &str) {
     home.calm();
-    home.let_untied_stray();
     // A frequent copy may fall into the fault.
     if home.features.contains(&Feature::Holders) {
         home.failed_jobs.insert("backup");

@@ -172,7 +172,6 @@ impl Home<'_> {
                 Feature::Disk => {
                     let disk = json!({"id": self.machines.disk.0, "format": "ext4"});
                     all["nodes"][BOARDS[nodes - 1]]["disks"] = json!({"/mnt/disk": disk});
-                    all["nodes"][BOARDS[nodes - 1]]["labels"]["disk"] = json!("large");
                 }
             }
         }
@@ -217,10 +216,6 @@ impl Home<'_> {
             if self.features.contains(&Feature::Shapes) {
                 shapes::vary(&mut services[name], compose.shapes[2]);
             }
-        }
-        // Without backups, skep asks the user to give it a place.
-        if self.features.contains(&Feature::Disk) && !self.features.contains(&Feature::Backup) {
-            services["films"]["deploy"]["placement"] = json!({"constraints": ["node.labels.disk == large"]});
         }
         if self.features.contains(&Feature::Floating) {
             let mut app = service("app", compose.db_tag, &format!("httpd -h /; {idle}"));

@@ -23,13 +23,6 @@ pub(super) struct Store {
     saved: Option<String>,
     /// A plan has named a backup since the last row.
     is_restored: bool,
-    /// A plan has warned that a task which moves starts without these files, and has named the constraint against that.
-    is_warned_of: bool,
-    /// The user has not followed that advice, and a node has failed. So the swarm may have moved the service.
-    may_stray: bool,
-    /// That has happened, so it is up to the user which copy counts.
-    has_rivals: bool,
-    is_chosen: bool,
 }
 
 impl Store {
@@ -39,7 +32,7 @@ impl Store {
 
     /// A backup on this board has succeeded.
     pub(super) fn save(&mut self, board: &str) {
-        if self.board.as_deref() == Some(board) && !self.is_restored && !self.may_stray {
+        if self.board.as_deref() == Some(board) && !self.is_restored {
             self.saved = Some(self.confirmed.clone());
         }
     }
@@ -52,7 +45,7 @@ impl Store {
         let is_own = self.confirmed.starts_with(rows);
         let is_backup = self.is_restored && is_own && rows.starts_with(self.saved.as_deref().unwrap_or(""));
         let is_nowhere = self.board.is_none() && self.saved.is_none();
-        rows.starts_with(&self.confirmed) || is_backup || is_nowhere || self.may_stray || self.is_chosen
+        rows.starts_with(&self.confirmed) || is_backup || is_nowhere
     }
 }
 
@@ -69,16 +62,6 @@ impl Home<'_> {
             Some(format!("{} and {} both write to {} on {host}", one.service, other.service, store.name))
         };
         self.report(self.stores.iter().find_map(shared).map(|what| Rule::Data.broken(what)));
-    }
-
-    /// Call this before a fault, and when a plan has warned that the tasks of a node may move.
-    pub(super) fn let_untied_stray(&mut self) {
-        for store in &mut self.stores {
-            let specs = self.last_services.iter().map(|service| &service.spec["TaskTemplate"]);
-            let mut own = specs.filter(|spec| spec["ContainerSpec"]["Labels"]["store"] == store.name);
-            store.may_stray |=
-                store.is_warned_of && own.any(|spec| !spec["Placement"].to_string().contains("labels.skep."));
-        }
     }
 
     /// Call this before a board is lost for good. It may be the holder of backups.
@@ -101,25 +84,20 @@ impl Home<'_> {
         let is_backup = command == "volume backup" && run.code == 0;
         self.failed_jobs.retain(|job| *job != "backup" || !is_backup);
         for store in &mut self.stores {
-            store.is_warned_of |=
-                run.stdout.contains(&format!("the files in `{}` stay on their node", store.name));
-            let is_about = |verb: &str| command.starts_with(&format!("volume {verb} {} ", store.name));
-            let (is_move, is_choice) = (is_about("move"), is_about("use"));
+            let is_move = command.starts_with(&format!("volume move {} ", store.name));
             if let Some(board) = store.board.clone().filter(|_| is_backup || (is_move && run.code == 0)) {
                 store.save(&board);
             }
             let is_named = |line: &&str| line.contains(store.name) || line.contains("volumes");
             store.is_restored |= !command.starts_with("volume move") && restores.iter().any(is_named);
-            store.is_chosen |= store.has_rivals && is_choice;
         }
     }
 
     /// If a plan has warned that a demoted leader may be marked as down, waits until that can no longer happen.
-    pub(super) fn outlast_demoted_leader(&mut self, run: &Run) {
+    pub(super) fn outlast_demoted_leader(&self, run: &Run) {
         /// Three heartbeats with their jitter, and some time for the next one to fail.
         const SILENCE: Duration = Duration::from_secs(25);
         if run.stdout.contains("is the leader: after its demotion") {
-            self.let_untied_stray();
             thread::sleep(SILENCE);
         }
     }
@@ -132,7 +110,6 @@ impl Home<'_> {
                 && !store.confirmed.is_empty();
             let mut commands = printed.split('`').filter(|code| code.ends_with(" --empty"));
             (is_at_hand || store.saved.as_ref().is_some_and(|rows| !rows.is_empty()))
-                && !store.may_stray
                 && commands.any(|command| command.starts_with(&format!("skep volume use {} ", store.name)))
         };
         let what =
@@ -183,10 +160,9 @@ impl Home<'_> {
             if store.is_restored { "a" } else { "no" }
         );
         if !rows.starts_with(&store.confirmed) {
-            store.has_rivals |= store.may_stray;
             store.saved = (store.is_restored && is_accepted).then(|| rows.clone());
         }
-        (store.is_restored, store.is_chosen, store.may_stray) = (false, false, false);
+        store.is_restored = false;
         (store.confirmed, store.board) = (rows, Some(host.to_owned()));
         self.machines.try_on(host, &format!("kill -USR1 {pid}"));
         for _ in 0..40 {

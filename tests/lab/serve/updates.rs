@@ -48,7 +48,7 @@ pub(super) fn updates() {
     assert_eq!(versions().trim(), "2 3 mine");
     publish("broken");
     house.skep("serve now").exits(1).never("removed");
-    house.skep("plan").prints("rolled back");
+    house.skep("plan --pull").prints("rolled back");
     publish("4");
     house.skep("stack deploy web --yes --download direct").exits(0).says("removed 2 replaced images from n2");
     assert_eq!(versions().trim(), "3 4 mine");

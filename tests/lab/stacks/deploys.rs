@@ -100,7 +100,7 @@ fn first_copy(bench: &Bench) {
 }
 
 fn crash(bench: &Bench) {
-    let services = service("db", "echo oops; exit 3", "", "tty: true")
+    let services = service("db", "echo oops; exit 3", "endpoint_mode: dnsrr", "tty: true")
         + &service("app", IDLE, "", "depends_on: {db: {condition: service_healthy}}");
     for _ in 0..2 {
         deploy(bench, "crash", &services, &[])

@@ -16,7 +16,7 @@ services:
   notes:
     <<: *page
     volumes: [notes:/data, dumps:/dumps, cache:/cache, /var/log:/tmp/log]
-    deploy: {placement: {constraints: [node.labels.skep.volume.web_notes == here]}, restart_policy: {delay: 1s}}
+    deploy: {placement: {constraints: [node.labels.skep.volume.web_notes == here]}, restart_policy: {delay: 1s}, endpoint_mode: dnsrr}
   wiki:
     <<: *page
     volumes: [wiki:/data, /var/log:/tmp/log]

@@ -86,6 +86,11 @@ impl Network {
         self.subnets.iter().map(String::as_str).collect()
     }
 
+    /// Whether its containers cannot reach other networks through it.
+    pub fn is_internal(&self) -> bool {
+        self.json["Internal"] == true
+    }
+
     /// Its main settings, by their keys in a compose file.
     pub fn settings(&self) -> [(&'static str, &Value); 4] {
         [

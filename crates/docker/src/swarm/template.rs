@@ -19,6 +19,11 @@ impl<'a> Template<'a> {
         text(&self.container()["Image"])
     }
 
+    /// The words of its entrypoint and its command, without those of the image.
+    pub fn command(self) -> impl Iterator<Item = &'a str> {
+        texts(&self.container()["Command"]).chain(texts(&self.container()["Args"]))
+    }
+
     /// `USER` or `USER:GROUP`. Empty for that of the image.
     pub fn user(self) -> &'a str {
         text(&self.container()["User"])

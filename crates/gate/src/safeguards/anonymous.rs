@@ -1,12 +1,17 @@
-//! Safeguard: the files in anonymous volumes are named before their task stops. Images declare most such volumes, so only
-//! the nodes know them.
+//! Safeguard: a task that is replaced loses no files in an anonymous volume. Images declare most such volumes, so only the
+//! nodes know them.
 
 use skep_agent::server::task_files::Anonymous;
+use skep_base::words::typed_word;
 use skep_docker::Spec;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_backups::contents;
 use skep_plan::cluster::{DataRisk, Finding};
+use skep_plan::plan::task_effect::Absence;
+use skep_stack::risks::{MAY_BE_EMPTY, line_to_accept, lines_for_volume, may_be_empty};
 
+use super::replaced_data::{data_in, is_prepared};
+use crate::forecast::{Cause, Disruption};
 use crate::{Forecast, GateInput, Verdict};
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
@@ -15,49 +20,88 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             let mut stopping = forecast.with_stopping_tasks();
             let loss = stopping.find(|one| one.service == volume.service && one.stops_on.contains(node));
             let Some(one) = loss else { continue };
-            if !one.before.as_ref().is_some_and(|before| is_kept(volume, before)) {
-                verdict.warnings.push(warning(node, volume, one.next.as_ref()));
+            if one.before.iter().chain(&one.next).any(|spec| is_settled(volume, spec)) {
+                continue;
+            }
+            let Some(next) = successor(one) else {
+                verdict.warnings.push(warning(node, volume));
+                continue;
+            };
+            let in_its_place = next.mounts().find(|mount| mount.target() == volume.target).and_then(data_in);
+            if !in_its_place.as_ref().is_some_and(|name| is_prepared(input, node, name)) {
+                verdict.refusals.push(refusal(node, volume, next, in_its_place));
             }
         }
     }
 }
 
-fn warning(node: &NodeName, volume: &Anonymous, next: Option<&Spec>) -> Finding {
-    let Anonymous { service, name, target, files, bytes } = volume;
+/// The specification of the next task. None if the loss is what the user has asked for: the service is removed, its node
+/// is switched off or leaves, or a restore or a move was forced.
+fn successor(one: &Disruption) -> Option<&Spec> {
+    match one.cause {
+        Cause::Data | Cause::Node(Absence::UntilStart | Absence::Replaced | Absence::ForGood) => None,
+        Cause::Specification | Cause::Constraint | Cause::Node(_) => one.next.as_ref(),
+    }
+}
+
+/// Whether a service can do without the volume, or names it. The engine keeps a volume with a name.
+pub fn is_settled(volume: &Anonymous, spec: &Spec) -> bool {
+    may_be_empty(spec, &volume.target) || spec.mounts().any(|mount| mount.source() == Some(&volume.name))
+}
+
+fn warning(node: &NodeName, Anonymous { service, name, target, files, bytes }: &Anonymous) -> Finding {
     let message = format!(
         "this deletes the anonymous volume {name:.12} of {service} on {node}, with {} in {target}",
         contents(*bytes, *files)
     );
-    let mut help = format!(
+    let help = format!(
         "to keep these files, copy them first; on {node}, `docker volume inspect {name}` shows their folder"
     );
-    let names_it =
-        |spec: &Spec| spec.mounts().any(|mount| mount.target() == target && mount.source().is_some());
-    if next.is_some_and(|next| !names_it(next)) {
-        help += &format!(". For later ones, {}", line_to_add(volume));
-    }
     Finding::warning_of(node, message, help).risking(DataRisk::Deleted)
 }
 
-/// Whether a service names the volume, which a container has left. The engine then keeps it.
-pub fn is_kept(volume: &Anonymous, spec: &Spec) -> bool {
-    spec.mounts().any(|mount| mount.source() == Some(&volume.name))
+/// `in_its_place` is the volume or folder that the files name for that path.
+fn refusal(node: &NodeName, volume: &Anonymous, next: &Spec, in_its_place: Option<String>) -> Finding {
+    let Anonymous { service, name, target, files, bytes } = volume;
+    let message = format!(
+        "{service} would lose {} in {target} on {node}, which is an anonymous volume",
+        contents(*bytes, *files)
+    );
+    let (lines, destination) = match in_its_place {
+        Some(destination) => (String::new(), destination),
+        None => {
+            let (lines, key) = lines_for_volume(key_of(next), target);
+            (format!("{lines}; "), format!("{}_{key}", next.labels().stack().unwrap_or_default()))
+        }
+    };
+    let help = format!(
+        "if they may be lost, {}. To keep them, {lines}on {node}, run `{}`; then deploy the stack",
+        line_to_accept(next.labels().get(MAY_BE_EMPTY), target),
+        copy_command(name, &destination)
+    );
+    Finding::of(node, message, help).risking(DataRisk::Deleted)
+}
+
+/// The task stays frozen until the deployment replaces it, so that it writes nothing that the copy lacks.
+fn copy_command(anonymous: &str, destination: &str) -> String {
+    let word = typed_word(destination);
+    let folder_of = |volume: &str| format!("$(docker volume inspect -f '{{{{.Mountpoint}}}}' {volume})");
+    let to = if destination.starts_with('/') {
+        word
+    } else {
+        folder_of(&format!("$(docker volume create {word})"))
+    };
+    format!("v={anonymous}; docker pause $(docker ps -qf volume=$v) && cp -a {}/. {to}", folder_of("$v"))
+}
+
+fn key_of(spec: &Spec) -> &str {
+    spec.name().trim_prefix(spec.labels().stack().unwrap_or_default()).trim_prefix('_')
 }
 
 /// The warning after the first start of a service.
-pub fn of_new(volume: &Anonymous) -> Finding {
-    let message = format!(
-        "{} keeps {} in an anonymous volume, so each new task starts without these files",
-        volume.service, volume.target
-    );
-    Finding::warning(message).remedy(format!("if they matter, {}", line_to_add(volume)))
-}
-
-fn line_to_add(Anonymous { service, target, .. }: &Anonymous) -> String {
-    let key = service.rsplit('_').next().unwrap_or_default();
-    let folder = target.rsplit('/').next().unwrap_or_default();
-    let name = format!("{key}-{folder}").replace(|sign: char| !sign.is_ascii_alphanumeric(), "-");
-    format!(
-        "add `- {name}:{target}` to the `volumes` of the service, and `{name}: {{}}` to those at the top of its file"
-    )
+pub fn of_new(Anonymous { service, target, .. }: &Anonymous, spec: &Spec) -> Finding {
+    let message = format!("{service} keeps {target} in an anonymous volume, which a new task does not get");
+    let (lines, _) = lines_for_volume(key_of(spec), target);
+    let accept = line_to_accept(spec.labels().get(MAY_BE_EMPTY), target);
+    Finding::warning(message).remedy(format!("{lines}; if those files may be lost, {accept}"))
 }

@@ -12,13 +12,17 @@ use skep_stack::pins;
 use skep_stack::plan::advice;
 use skep_stack::project::health::RESOLVED;
 use skep_stack::project::parts;
+use skep_stack::risks::{MAY_BE_EMPTY, is_listed};
 use skep_stack::workloads::Workload;
 
 use super::failing::cannot_start;
+use super::replaced_data::moved_files;
+use super::risks;
 use crate::Verdict;
 use crate::project::{DataMove, ProjectChange, ProjectInput, Work};
 
-pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 14] = [
+pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 16] = [
+    risks::of_project,
     runs_once,
     has_a_sound_disk,
     has_its_data,
@@ -27,6 +31,7 @@ pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdic
     keeps_data_if_renamed,
     awaits_restore,
     keeps_its_files,
+    keeps_its_paths,
     has_external_parts,
     redefines_nothing,
     takes_no_name,
@@ -275,6 +280,26 @@ fn keeps_its_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
                 );
                 verdict.refusals.push(Finding::of_service(&service.name(), statement, help));
             }
+        }
+    }
+}
+
+/// A mistyped path would leave a service without its files. A rollback has to be able to take such an edit back.
+fn keeps_its_paths(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let (Some(last), Some(_)) = (input.on_node.earlier(), input.risks) else { return };
+    for service in change.starting() {
+        let Some(before) = last.service(service.key) else { continue };
+        let has_path =
+            |service: ProjectService<'_>, path: &str| service.storage().any(|one| one.target == path);
+        let label = service.label(MAY_BE_EMPTY);
+        for old in before.storage().filter(|old| old.is_writable && input.layout.stays_behind(&old.name)) {
+            if has_path(service, &old.target) || is_listed(label, &old.target) {
+                continue;
+            }
+            let moved = service.storage().find(|new| new.name == old.name && !has_path(before, &new.target));
+            let refusal =
+                |new: Storage| moved_files(&service.name(), &old.name, [&old.target, &new.target], label);
+            verdict.refusals.extend(moved.map(refusal));
         }
     }
 }

@@ -1,30 +1,79 @@
-//! Safeguard: a service with one task does not get an empty volume in place of its files, as after the user has
-//! renamed the volume. A folder in their place is only a warning, because skep does not know what is in it.
+//! Safeguard: a service with one task does not find an empty place where its files were, as after the user has renamed a
+//! volume, or mistyped a path.
 
 use skep_agent::backup::folders::{folder_name, is_folder};
 use skep_docker::{Mount, Spec};
+use skep_inventory::model::NodeName;
 use skep_plan::cluster::local_files::data_of;
 use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::pins;
 use skep_stack::plan::advice;
+use skep_stack::risks::{MAY_BE_EMPTY, line_to_accept, may_be_empty};
 
 use super::data::SingleTask;
-use crate::{Forecast, GateInput, Verdict};
+use crate::{Forecast, GateInput, Origin, Verdict};
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     for task in forecast.disruptions.iter().filter_map(|one| SingleTask::of(input, forecast, one)) {
         let successor = task.successors().first().copied().or_else(|| forecast.replacement(task.one));
         let Some(next) = successor else { continue };
-        for Swap { old, new } in swaps(&task, next) {
-            // The user has chosen a volume that has a label.
-            let is_ready = pins::is_labelled(&input.swarm.members, &new) || task.has_files(&new);
-            if is_folder(&new) {
-                verdict.warnings.push(warning(&task, next.name(), &old, &new).risking(DataRisk::Replaced));
-            } else if !is_ready {
-                verdict.refusals.push(refusal(&task, next.name(), &old, &new));
-            }
+        for swap in swaps(&task, next) {
+            judge_swap(&task, next, &swap, verdict);
+        }
+        // A rollback has to be able to take such an edit back.
+        if matches!(input.origin, Origin::Deployment(_)) {
+            verdict.refusals.extend(task.before.mounts().filter_map(|mount| moved_mount(&task, mount, next)));
         }
     }
+}
+
+fn judge_swap(task: &SingleTask<'_>, next: &Spec, Swap { old, new }: &Swap, verdict: &mut Verdict) {
+    let input = task.input;
+    // The user has chosen a volume or folder that has a label.
+    let is_chosen = pins::is_labelled(&input.swarm.members, new);
+    let is_empty = if is_folder(new) { is_empty_everywhere(input, new) } else { !task.has_files(new) };
+    if is_empty && !is_chosen {
+        verdict.refusals.push(refusal(task, next.name(), old, new));
+    } else if is_folder(new) {
+        verdict.warnings.push(warning(task, next.name(), old, new).risking(DataRisk::Replaced));
+    }
+}
+
+/// Whether nodes have looked into a folder, and none of them has found a file.
+fn is_empty_everywhere(input: &GateInput<'_>, folder: &str) -> bool {
+    let Some(catalog) = input.pins().and_then(|pins| pins.catalog.as_ref()) else { return false };
+    let copies = catalog.measures.iter().filter(|((_, name), _)| name == folder);
+    copies.map(|(_, measure)| measure.files).max() == Some(0)
+}
+
+/// Whether the user has put files into a volume or folder of a node, or has chosen it.
+pub(super) fn is_prepared(input: &GateInput<'_>, node: &NodeName, name: &String) -> bool {
+    let catalog = input.pins().and_then(|pins| pins.catalog.as_ref());
+    let measure = catalog.and_then(|catalog| catalog.measures.get(&(node.clone(), name.clone())));
+    measure.is_some_and(|measure| measure.files > 0)
+        || input.facts.files.get(node).is_some_and(|files| files.filled.contains(name))
+        || pins::is_labelled(&input.swarm.members, name)
+}
+
+/// The refusal if the files of a mount are at another path afterwards, and nothing is at their old one.
+fn moved_mount(task: &SingleTask<'_>, mount: Mount<'_>, next: &Spec) -> Option<Finding> {
+    let name = data_in(mount).filter(|name| task.input.layout.local_data(task.before).contains(name))?;
+    let path = mount.target();
+    let has_path =
+        |spec: &Spec, path: &str| spec.mounts().any(|own| own.target() == path && own.source().is_some());
+    if !task.has_files(&name) || has_path(next, path) || may_be_empty(next, path) {
+        return None;
+    }
+    let mut same = next.mounts().filter(|own| data_in(*own).as_ref() == Some(&name));
+    let moved = same.find(|own| !has_path(task.before, own.target()))?;
+    Some(moved_files(next.name(), &name, [path, moved.target()], next.labels().get(MAY_BE_EMPTY)))
+}
+
+/// The refusal of a service or a project's service whose files move from one path to another. `label` is its `skep.may-be-empty`.
+pub(super) fn moved_files(service: &str, name: &str, [old, new]: [&str; 2], label: Option<&str>) -> Finding {
+    let statement = format!("it would find nothing in {old}, because {name} moves to {new}");
+    let help = format!("correct that path; if it is right, {}", line_to_accept(label, old));
+    Finding::of_service(service, statement, help)
 }
 
 /// The volumes or folders at one path in the container, before and after the plan.
@@ -44,7 +93,8 @@ fn swaps(task: &SingleTask<'_>, next: &Spec) -> Vec<Swap> {
     task.before.mounts().filter_map(swap).collect()
 }
 
-fn data_in(mount: Mount<'_>) -> Option<String> {
+/// The volume or folder of the node that a mount has.
+pub(super) fn data_in(mount: Mount<'_>) -> Option<String> {
     mount.local_volume().map(str::to_owned).or_else(|| folder_name(mount.path_of_node()?))
 }
 
@@ -54,12 +104,13 @@ fn warning(task: &SingleTask<'_>, service: &str, old: &str, new: &str) -> Findin
 }
 
 fn refusal(task: &SingleTask<'_>, service: &str, old: &str, new: &str) -> Finding {
+    let kind = if is_folder(new) { "folder" } else { "volume" };
     let message = format!(
-        "{service} would start on the empty volume {new}, but its data are in {old} on {}",
+        "{service} would start on the empty {kind} {new}, but its data are in {old} on {}",
         place(task)
     );
-    let keep = if is_folder(old) {
-        "copy them into that volume first".to_owned()
+    let keep = if is_folder(old) || is_folder(new) {
+        format!("copy them into that {kind} first")
     } else {
         format!("if you have renamed the volume, write `name: {old}` under its new key in `volumes`")
     };

@@ -8,17 +8,18 @@ use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::compare::COMMIT;
 use skep_stack::plan::advice;
-use skep_stack::replaces;
 use skep_stack::slow_stop::risky_grace;
 use skep_stack::twins::{self, program, written};
-use skep_stack::writers::ALLOWED;
+use skep_stack::writers::{ALLOWED, Writers};
+use skep_stack::{pins, replaces};
 
 use crate::forecast::{Cause, Disruption, names};
-use crate::{Forecast, GateInput, Verdict};
+use crate::{Forecast, GateInput, Origin, Verdict};
 
 /// For each service that has tasks after the plan. The rule about twins leaves out the services that the one before it stops
 /// first.
-const RULES: [fn(&Successor<'_>, &mut Verdict); 5] = [
+const RULES: [fn(&Successor<'_>, &mut Verdict); 6] = [
+    old_task_stops_first,
     old_task_ends_in_time,
     old_container_stays_stopped,
     removed_writer_stops_first,
@@ -61,6 +62,18 @@ impl Successor<'_> {
     fn rivalled_by(&self, other: &Spec) -> Option<String> {
         let files = self.shared_with(other)?;
         (program(other) == program(self.next)).then_some(files)
+    }
+}
+
+/// A deployment refuses `start-first` as a risk of its files. A restart, a rollback and a new image have the same effect.
+fn old_task_stops_first(&Successor { input, one, next, .. }: &Successor<'_>, verdict: &mut Verdict) {
+    let is_replaced = one.cause == Cause::Specification && !one.stops_on.is_disjoint(&one.starts_on);
+    if !is_replaced || !matches!(input.origin, Origin::Swarm) || pins::runs_anywhere(next) {
+        return;
+    }
+    let Some(writers) = Writers::of(next, &[]).filter(Writers::meet_only_in_updates) else { return };
+    if writers.files().iter().any(|name| input.layout.stays_behind(name)) {
+        verdict.refusals.push(writers.refused());
     }
 }
 
@@ -132,6 +145,9 @@ fn no_twin_in_another_stack(successor: &Successor<'_>, verdict: &mut Verdict) {
         let has_same_nodes = eligible(next, &forecast.members) == eligible(other.spec(), &forecast.members);
         if twins::are_twins(next, other.spec()) && (meets || has_same_nodes) {
             verdict.refusals.push(advice(message, about_twin(other.spec())));
+        } else if twins::are_alike(next, other.spec()) && meets {
+            let help = format!("remove {} first; {}", other.name(), twins::if_both_should_run());
+            verdict.refusals.push(advice(message, help));
         } else if meets {
             let help = "two writers destroy a database: if this is that stack under a new name, remove the old one first";
             verdict.warnings.push(advice(message, help).risking(DataRisk::TwoWriters));

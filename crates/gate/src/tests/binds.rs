@@ -7,8 +7,9 @@ use super::*;
 /// The refusals, the warnings about paths, and the table, if these nodes lack a path.
 fn said(plan: &impl Subject, home: &Home, path: &str, nodes: &[&str]) -> String {
     let absent = nodes.iter().map(|node| (NodeName::from(*node), [PathBuf::from(path)].into())).collect();
-    let Verdict { refusals, warnings, table, .. } =
-        check(plan, &home.input_with(|facts| facts.absent = absent)).verdict().clone();
+    let mut input = home.input_with(without_anonymous_volumes);
+    input.facts.absent = absent;
+    let Verdict { refusals, warnings, table, .. } = check(plan, &input).verdict().clone();
     let refusals = refusals.iter().map(|it| format!("error: {}\n", it.message));
     let warnings = warnings.iter().filter(|it| it.message.contains("cannot start"));
     let warnings = warnings.map(|it| format!("warning: {}\n", it.message));

@@ -178,7 +178,8 @@ fn data_do_not_move_to_a_node_that_lacks_a_bound_path() {
         )
     });
     let absent = ["/dev/stick", "/mnt/disk/films", "/srv/app.ini"].map(PathBuf::from).into();
-    let input = home.input_with(|facts| facts.absent = [("n3".into(), absent)].into());
+    let mut input = home.input_with(without_anonymous_volumes);
+    input.facts.absent = [("n3".into(), absent)].into();
     let advised = |all: &[Finding]| {
         let own = all.iter().filter(|it| it.message.starts_with("app cannot start on n3"));
         Vec::from_iter(own.map(|it| it.help().split(' ').next().unwrap().to_owned()))

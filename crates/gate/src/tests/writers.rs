@@ -24,7 +24,7 @@ fn said(plan: &impl Subject, home: &Home) -> String {
 }
 
 #[test]
-fn only_the_same_service_in_a_second_stack_is_refused_and_reported() {
+fn the_same_program_on_the_same_files_is_refused_in_a_second_stack() {
     let edits: [fn(&mut Value); 4] = [
         |_| {},
         |spec| spec["Name"] = "site_cron".into(),
@@ -34,13 +34,14 @@ fn only_the_same_service_in_a_second_stack_is_refused_and_reported() {
             mounts.push(json!({"Type": "volume", "Source": "own", "Target": "/own"}));
         },
     ];
-    for (edit, level) in edits.into_iter().zip(["error", "warning", "warning", "warning"]) {
+    for (edit, level) in edits.into_iter().zip(["error", "error", "warning", "warning"]) {
         let (mut home, change) = renamed(edit);
         let text = said(&change, &home);
         assert!(text.starts_with(level) && text.contains("may write to /srv/rows beside web_rows"), "{text}");
         home.add_with("new", "", &["n2"], |spec| *spec = change.planned.work[0].spec.json().clone());
         let found = home.swarm.services.iter().filter_map(|it| twins::running(it, &home.swarm));
-        assert_eq!(found.count(), usize::from(level == "error"));
+        let has_same_key = change.planned.work[0].name() == "site_rows";
+        assert_eq!(found.count(), usize::from(level == "error" && has_same_key));
     }
 }
 

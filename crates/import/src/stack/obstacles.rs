@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use regex_lite::{Regex, escape};
 use serde_json::Value;
 use skep_base::words::list;
 use skep_docker::{Spec, text};
 use skep_plan::cluster::Finding;
 use skep_stack::plan::advice;
+use skep_stack::reach::connects_to;
 use skep_stack::replaces;
 
 use super::container::Inspected;
@@ -119,15 +119,6 @@ fn check_needs_own_name(project: &Project<'_>, key: &str, container: Inspected<'
         ),
         "write `127.0.0.1` in the check, start it so, and import it again",
     ))
-}
-
-/// The same word is often a user or a database too, as in `pg_isready -U postgres`.
-fn connects_to(command: &str, host: &str) -> bool {
-    let host = escape(host);
-    let pattern = format!(
-        r#"(://|@| -h ?|--host[= ]|\bnc( -\S+)* )["']?{host}($|[:/\s"'])|[ "']{host}:\d+($|[/\s"'])"#
-    );
-    Regex::new(&pattern).is_ok_and(|pattern| pattern.is_match(command))
 }
 
 fn restarts_without_end(_: &Project<'_>, key: &str, container: Inspected<'_>) -> Option<Finding> {

@@ -29,6 +29,8 @@ pub enum Cause {
     OwnVersion,
     /// A service does not get an image that a rollback has taken from it.
     TakenBack,
+    /// A service cannot reach another one.
+    Unreachable,
     /// A service stays down.
     Downtime,
     /// Data are in danger.

@@ -1,8 +1,13 @@
 //! Finds the files that a service has on its node. They stay behind when a task moves to another node.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use skep_agent::backup::folders::folder_name;
 use skep_docker::{Member, Mount, MountKind, Spec};
+use skep_inventory::model::NodeName;
 
+use super::Host;
 use super::placement::may_run_on;
 
 /// The nodes between which the tasks of a service may move. Empty if they cannot move: there is one node at most, or
@@ -62,6 +67,12 @@ pub fn may_have_local_data(spec: &Spec) -> bool {
 pub fn data_of(spec: &Spec) -> impl Iterator<Item = String> {
     let folders = spec.mounts().filter_map(Mount::path_of_node).filter_map(folder_name);
     local_volumes(spec).map(str::to_owned).chain(folders)
+}
+
+/// Whether one of these hosts has a folder from a file server, also by a mount that skep has not made.
+pub fn is_on_server(folder: &str, hosts: &BTreeMap<NodeName, Host>) -> bool {
+    let mut mounts = hosts.values().flat_map(|host| &host.facts.surroundings.hardware.shares);
+    mounts.any(|mount| Path::new(folder).starts_with(&mount.at))
 }
 
 /// Whether a volume or folder is one of them.

@@ -74,8 +74,12 @@ pub struct Revisions {
 impl Revisions {
     /// Reads the label. Empty if the swarm has none.
     pub fn of(cluster: &Cluster) -> Self {
-        let read =
-            cluster.labels.get(REVISIONS_LABEL).and_then(|text| serde_json::from_str::<Self>(text).ok());
+        Self::read(cluster.labels.get(REVISIONS_LABEL).map(String::as_str))
+    }
+
+    /// The same from the value of the label.
+    pub fn read(label: Option<&str>) -> Self {
+        let read = label.and_then(|text| serde_json::from_str::<Self>(text).ok());
         read.filter(|revisions| revisions.version == VERSION).unwrap_or_default()
     }
 
@@ -90,6 +94,13 @@ impl Revisions {
         let seen = self.list.iter().position(|revision| revision.file.sum == file.sum);
         let newer = || self.list.iter().take_while(|revision| revision.file.saved > file.saved).count();
         &self.list[..seen.unwrap_or_else(newer)]
+    }
+
+    /// Whether the swarm last followed this very file, and the file has not been replaced by an older one.
+    pub fn is_edited_original(&self, file: &FileState) -> bool {
+        self.list
+            .first()
+            .is_some_and(|newest| file.is_same_file(&newest.file) && file.saved >= newest.file.saved)
     }
 
     /// The text of the label after a run with this inventory. None if that is the newest revision already.

@@ -1,5 +1,7 @@
 //! Kernels that lack what a swarm or its shares need.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use skep_agent::facts::kernel_options::built_without;
 use skep_agent::facts::{Facts, Support};
 use skep_base::words::list;
@@ -34,6 +36,11 @@ pub(crate) fn missing_nfs(inventory: &Inventory, node: &Node, facts: &Facts) -> 
 
 fn lacks(facts: &Facts, option: &str) -> bool {
     matches!(facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
+}
+
+/// The hosts whose kernel cannot reach the virtual IPs of services.
+pub fn without_ip_vs(hosts: &BTreeMap<NodeName, Host>) -> BTreeSet<NodeName> {
+    hosts.iter().filter(|(_, host)| lacks(&host.facts, "IP_VS")).map(|(node, _)| node.clone()).collect()
 }
 
 /// Reports nodes whose kernel lacks options for the NFS shares in the inventory.

@@ -29,6 +29,11 @@ pub enum KeyFile {
     Unusable(String),
 }
 
+/// Whether a file has a key that is of no use to others: one with a passphrase, a public one, or that of a security key.
+pub fn is_protected_key(path: &Path) -> bool {
+    matches!(KeyFile::read(path), KeyFile::Locked(_) | KeyFile::NeedsAgent { .. })
+}
+
 /// An encrypted key. Unlocked once for all hosts.
 #[derive(Debug)]
 pub struct Locked {

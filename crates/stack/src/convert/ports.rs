@@ -35,12 +35,6 @@ fn ports<'n>(service: Section<'n>, node: &'n Yaml) -> Vec<PortSpec> {
         return Vec::new();
     }
     let port = service.open(node, &KNOWN);
-    if let Some(address) = port.text("host_ip").filter(|address| !is_any(address)) {
-        let message = format!("a swarm publishes ports on all addresses of its nodes, not on {address} only");
-        let help = "if only other services use the port, remove it from `ports`: they can reach it anyway; \
-                    otherwise, block other clients in the nodes' packet filters";
-        service.warn(node, message, help);
-    }
     let Some(target) = port.integer("target").filter(|port| (1..=65535).contains(port)) else {
         let help = "write `target: 80` for port 80 of the container";
         service.error(node, "this port has no `target` from 1 to 65535", help);
@@ -64,8 +58,4 @@ fn published(port: Section<'_>) -> Vec<u16> {
             Vec::new()
         }
     }
-}
-
-fn is_any(address: &str) -> bool {
-    address.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_unspecified())
 }

@@ -185,6 +185,17 @@ impl<'n> Section<'n> {
     }
 
     fn wrong(&self, node: &Yaml, what: &str, help: &str) {
+        // YAML reads `{$NAME}` as a mapping.
+        if let [only] = node.entries()
+            && only.value.is_null()
+            && let Some(name) = only.key.strip_prefix('$')
+        {
+            return self.error(
+                node,
+                "the `$` of a variable stands before its brace",
+                format!("write `${{{name}}}`"),
+            );
+        }
         self.error(node, format!("wrong type: expected {what}"), help);
     }
 

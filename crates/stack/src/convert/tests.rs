@@ -139,12 +139,6 @@ fn complaints_name_the_thing_its_line_and_what_helps() {
         ("services:\n  web:\n    imag: x", 3, "unknown key `imag`", "`image`"),
         ("services:\n  web:\n    image: x\n    ports: [a]", 4, "`a` is not a port", "8080:80"),
         (
-            "services:\n  web:\n    image: x\n    ports: ['127.0.0.1:80:80']",
-            4,
-            "not on 127.0.0.1 only",
-            "packet filters",
-        ),
-        (
             "services:\n  web:\n    image: x\n    volumes: [data:/x]",
             4,
             "volume `data` is not declared",

@@ -4,7 +4,6 @@ use skep_inventory::yaml::{Value, Yaml};
 use skep_inventory::{Diagnostic, Severity};
 
 use super::read::Section;
-use crate::scalar;
 
 /// Keys of a service, what happens instead, and an alternative.
 type Row = (&'static [&'static str], &'static str, &'static str);
@@ -79,7 +78,7 @@ pub(super) const IGNORED: &[Row] = &[
         "use `cap_add` for single rights, or give the stack `compose_on`",
     ),
     (&["pull_policy"], "nodes pull an image only if they do not have it", ""),
-    (&["pull_refresh_after"], "each deploy asks the registry", ""),
+    (&["pull_refresh_after"], "skep asks the registry when you say so", ""),
     (
         &["runtime"],
         "containers get the engine's default runtime",
@@ -122,20 +121,10 @@ pub(super) fn check(service: Section<'_>) {
             if let Some((_, effect, help)) = rows.iter().find(|(keys, ..)| keys.contains(&entry.key.as_str()))
             {
                 let message = format!("`{}` has no effect in a swarm: {effect}", entry.key);
-                let help =
-                    if has_network_of_another(&entry.key, &entry.value) { THROUGH_ANOTHER } else { help };
-                service.report(Diagnostic { severity, ..Diagnostic::refused(entry, message, help) });
+                service.report(Diagnostic { severity, ..Diagnostic::refused(entry, message, *help) });
             }
         }
     }
-}
-
-/// The host's network would bypass a VPN too.
-const THROUGH_ANOTHER: &str = "its traffic will not pass through that container, such as a VPN; let Compose run it, with `compose_on` in the inventory";
-
-fn has_network_of_another(key: &str, value: &Yaml) -> bool {
-    let mode = scalar::text(value).unwrap_or_default();
-    key == "network_mode" && (mode.starts_with("service:") || mode.starts_with("container:"))
 }
 
 /// Whether a value asks for nothing, such as `privileged: false` or an empty list.
@@ -147,15 +136,6 @@ fn asks_for_nothing(node: &Yaml) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::convert::convert;
-    use crate::load::Project;
-
-    #[test]
-    fn a_service_behind_a_vpn_is_not_sent_to_the_hosts_network() {
-        let text = "services: {vpn: {image: vpn}, app: {image: app, network_mode: 'service:vpn'}}";
-        let (_, problems) = convert(&Project::of_text(text, [].into()), "web");
-        assert!(format!("{problems:?}").contains("`compose_on`"), "{problems:?}");
-    }
 
     #[test]
     fn the_keys_are_sorted_and_known_once() {

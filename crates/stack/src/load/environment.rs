@@ -9,7 +9,7 @@ use skep_inventory::{Diagnostic, Location};
 use super::Loader;
 use crate::env_file::{EnvFile, Variables, without_values};
 use crate::scalar;
-use crate::source::Source;
+use crate::source::{Source, Unset};
 use crate::variables::Lookup;
 
 impl Loader {
@@ -20,7 +20,8 @@ impl Loader {
         let files = if files.is_empty() && beside[0].is_file() { &beside } else { files };
         let (mut found, outer) = (Variables::new(), Rc::clone(&self.variables));
         for path in files {
-            self.read_variables(path, None, &|name| outer.get(name).cloned(), &mut found);
+            let unset = self.read_variables(path, None, &|name| outer.get(name).cloned(), &mut found);
+            self.sources.unset.extend(unset.iter().map(|warning| Unset::new(None, warning)));
         }
         found.extend(Rc::unwrap_or_clone(outer));
         self.variables = Rc::new(found);
@@ -57,12 +58,13 @@ impl Loader {
         for item in files.items() {
             let Some(path) = self.named_file(item) else { continue };
             let scope = self.scope(&item.place);
-            self.read_variables(
+            let unset = self.read_variables(
                 &path,
                 Some(item),
                 &|name| scope.get(name).or(texts.get(name)).cloned(),
                 &mut found,
             );
+            self.sources.unset.extend(unset.iter().map(|warning| Unset::new(Some(&files.place), warning)));
         }
         let found = found.into_iter().map(|(name, value)| (name, Yaml::text(value, &files.place)));
         let own = own.iter().map(|entry| (entry.key.clone(), entry.value.clone()));
@@ -83,19 +85,20 @@ impl Loader {
             .filter(|path| item.get("required").and_then(scalar::boolean) != Some(false) || path.exists())
     }
 
+    /// Returns the warnings about variables that are not set.
     fn read_variables(
         &mut self,
         path: &Path,
         item: Option<&Yaml>,
         lookup: Lookup<'_>,
         found: &mut Variables,
-    ) {
-        let Some(text) = self.text(path, item.map(|item| &item.place)) else { return };
+    ) -> Vec<Diagnostic> {
+        let Some(text) = self.text(path, item.map(|item| &item.place)) else { return Vec::new() };
         self.sources.of_variables.insert(path.to_owned());
         let source = Source { path: path.to_owned(), text: without_values(&text), folder: PathBuf::new() };
         let file = EnvFile { text: &text, file: self.sources.add(source), lookup };
         match item.and_then(|item| item.get("format")) {
-            None => file.read(found, &mut self.problems),
+            None => return file.read(found, &mut self.problems),
             Some(format) if scalar::text(format).as_deref() == Some("raw") => file.read_raw(found),
             Some(format) => self.problems.push(Diagnostic::error(
                 format,
@@ -103,5 +106,6 @@ impl Loader {
                 "write `raw`, or remove `format`",
             )),
         }
+        Vec::new()
     }
 }

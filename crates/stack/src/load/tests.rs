@@ -195,11 +195,9 @@ fn includes_that_double_at_each_level_are_refused() {
 fn no_message_shows_the_end_of_a_password_as_a_variable() {
     let shown = |environment: &str| {
         let text = format!("services:\n  a:\n    environment:\n      {environment}\n");
-        let mut project = Project::of_text(&text, BTreeMap::new());
-        let warning = project.sources.render(project.problems.iter(), false);
-        project.refuse_unset("set it");
-        assert!(!project.is_usable());
-        warning + &project.sources.render(project.problems.iter(), false)
+        let project = Project::of_text(&text, BTreeMap::new());
+        assert_eq!(project.sources.unset.len(), 1);
+        project.sources.render(project.problems.iter().chain([&project.sources.unset[0].error]), false)
     };
     for environment in ["DB_PASSWORD: ab$barley", "- DB_PASSWORD=ab$barley"] {
         assert!(!shown(environment).contains("barley"), "{}", shown(environment));

@@ -2,17 +2,30 @@
 
 use serde_json::{Value, json};
 use skep_base::fetch::engine_help;
-use skep_docker::{ConfigKind, Spec};
+use skep_docker::{ConfigKind, Spec, SwarmSnapshot};
 use skep_plan::cluster::{Cause, Finding};
 
 use super::{ImageSource, Images, Resolved, Versions};
-use crate::convert::Service;
+use crate::convert::{Service, Stack};
 use crate::image::{Image, has_image};
+
+/// The running specification that has the image of a service: its own, or that of another service of its stack with the
+/// same tag. So a new worker gets the version that its application runs.
+pub fn running_with_image<'s>(
+    service: &Service,
+    stack: &Stack,
+    swarm: &'s SwarmSnapshot,
+) -> Option<&'s Spec> {
+    let alike = stack.services.iter().filter(|other| other.image == service.image);
+    let running = [service].into_iter().chain(alike).filter_map(|one| swarm.service(&one.name));
+    running.map(skep_docker::Service::spec).find(|running| has_image(running, &service.image))
+}
 
 /// The specification to send, with the digest of the image and the current versions of configs and secrets.
 pub(super) fn specification(
     service: &Service,
     running: Option<&skep_docker::Service>,
+    with_image: Option<&Spec>,
     images: &Images,
     versions: &Versions,
     warnings: &mut Vec<Finding>,
@@ -22,7 +35,7 @@ pub(super) fn specification(
     for kind in ConfigKind::ALL {
         spec.rename_configs(kind, |name| Some(versions.get(&kind.key(name))?.name.clone()));
     }
-    let (image, platforms) = image(service, running, images, warnings);
+    let (image, platforms) = image(service, with_image.or(running), images, warnings);
     spec.set_image(&image, platforms);
     // A forced update would run a job with a schedule.
     if let Some(running) = running

@@ -19,6 +19,7 @@ use skep_inventory::yaml::Yaml;
 use skep_plan::plan::placed_contents::{item, rendered};
 
 use self::secret_files::SecretFiles;
+pub use self::secret_files::secret_paths;
 pub(crate) use self::walk::RULES;
 use self::walk::{Walk, Walked};
 use super::is_below;

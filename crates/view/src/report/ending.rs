@@ -5,6 +5,7 @@ use std::mem::take;
 
 use skep_event::{Event, Outcome, Summary};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::Cause;
 use skep_plan::plan::PhaseName;
 
 use super::plain::Line;
@@ -24,6 +25,8 @@ pub(super) fn is_well(summary: &Summary) -> bool {
 pub(super) struct Ending {
     /// The line for a check that has found nothing. It waits, because later work may still fail.
     pub(super) verified: Option<String>,
+    /// Whether a plan has said that services cannot reach each other.
+    has_unreachable_services: bool,
     pub(super) remark: Option<String>,
     pub(super) next: Option<Vec<String>>,
     pub(super) continues: bool,
@@ -41,8 +44,12 @@ impl Ending {
             Event::Planned { plan } => {
                 self.incomplete.extend(plan.problems.iter().flat_map(|it| it.nodes.clone()))
             }
-            Event::StackPlanned { plan } if !plan.is_empty() => {
-                self.stacks.changed.insert(plan.stack.clone());
+            Event::StackPlanned { plan } => {
+                self.has_unreachable_services |=
+                    plan.warnings.iter().any(|it| it.cause == Cause::Unreachable);
+                if !plan.is_empty() {
+                    self.stacks.changed.insert(plan.stack.clone());
+                }
             }
             Event::ServiceDone { service, .. } => drop(self.stacks.running.insert(service.clone())),
             Event::ServiceFailed { service, .. } => drop(self.stacks.failed.insert(service.clone())),
@@ -69,7 +76,7 @@ impl Ending {
             summary.next = next;
         }
         let mut lines = Vec::new();
-        if is_well(&summary) {
+        if is_well(&summary) && !self.has_unreachable_services {
             lines.extend(self.verified.map(Line::Err));
         }
         let incomplete = &self.incomplete - &self.failed;

@@ -16,8 +16,9 @@ fn first(catalog: &Catalog) -> String {
     // Only the names of the volumes are known.
     let catalog =
         Catalog { swarm: catalog.swarm.clone(), volumes: catalog.volumes.clone(), ..Catalog::default() };
-    let new_pins::NewPins { labels, problems, .. } =
+    let new_pins::NewPins { labels, mut problems, undecided, .. } =
         new_pins::plan(&BTreeSet::from(["data".to_owned()]), &specs, &catalog, &silent);
+    problems.extend(undecided.into_iter().map(|(_, question)| question));
     labels.into_iter().map(|label| label.node).chain(problems.into_iter().map(|it| it.message)).collect()
 }
 

@@ -23,8 +23,8 @@ fn data() -> Restore {
 }
 
 /// A node with data of its own begins no generation.
-const OWN: &str = "n2=restoring, stopped on n2, swap data, n2=here, await db";
-const SWAP: &str = "n2=restoring, stopped on n2, swap data, begin on n2, n2=here, await db";
+const OWN: &str = "n2=restoring, stopped on n2, swap data, n2=here, await db, copy data on n2";
+const SWAP: &str = "n2=restoring, stopped on n2, swap data, begin on n2, n2=here, await db, copy data on n2";
 
 #[test]
 fn a_service_stops_only_when_the_backup_is_beside_its_volume() {
@@ -79,9 +79,9 @@ fn a_service_for_several_nodes_must_be_stopped_by_the_user() {
     assert_refused(&planned(&global(), &wanted), "skep node drain n2");
     let drained =
         global().stopped().runs("db", "n1").node("n2", |it| it["Spec"]["Availability"] = "drain".into());
-    assert_eq!(steps(&planned(&drained, &wanted)), "fetch data n2>n2, swap data");
+    assert_eq!(steps(&planned(&drained, &wanted)), "fetch data n2>n2, swap data, copy data on n2");
     let off = spread().stopped().change(|spec| spec["Mode"]["Replicated"]["Replicas"] = 0.into());
-    assert_eq!(steps(&planned(&off, &wanted)), "fetch data n2>n2, swap data, begin on n2");
+    assert_eq!(steps(&planned(&off, &wanted)), "fetch data n2>n2, swap data, begin on n2, copy data on n2");
 }
 
 #[test]

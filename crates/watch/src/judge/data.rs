@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_base::words::typed_word;
 use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::local_files::{data_of, own_data};
+use skep_plan::cluster::local_files::{data_of, is_on_server, moves_between, own_data};
 use skep_plan::cluster::{Cause, ClusterView, Finding, failing};
+use skep_plan::plan::layout::Layout;
 use skep_stack::{pins, replaces, twins};
 use skep_volumes::failing::way_out;
 use skep_volumes::sources::Sources;
@@ -73,12 +74,8 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
     let doubled = doubled(view, observed).into_iter();
     let doubled = doubled
         .filter_map(|(volume, nodes)| copies::warning(&volume, &nodes, observed, &input.meter.measures, now));
-    let caches = new_pins::caches(specs(), view.inventory);
-    let loose = observed
-        .services
-        .iter()
-        .filter(|_| view.inventory.backup.is_some())
-        .filter_map(|service| loose(service, observed, &caches));
+    let layout = Layout::of(view.inventory);
+    let loose = observed.services.iter().filter_map(|service| loose(service, observed, view, &layout));
     for (spec, nodes) in replaces::in_place(observed) {
         let read = nodes.iter().filter_map(|node| Some((node, view.hosts.get(node)?.facts.usage.as_ref()?)));
         let rivals = read.flat_map(|(node, usage)| {
@@ -97,13 +94,24 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
     problems.extend(all.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
 }
 
-/// A rollback and `docker stack deploy` take the constraint from a service.
-fn loose(service: &Service, observed: &SwarmSnapshot, caches: &[String]) -> Option<Finding> {
-    let spec = Some(service.spec()).filter(|spec| pins::needs_its_files(spec))?;
+/// Only a deployment pins a service. A rollback and `docker stack deploy` take the constraint from it.
+fn loose(
+    service: &Service,
+    observed: &SwarmSnapshot,
+    view: &ClusterView<'_>,
+    layout: &Layout,
+) -> Option<Finding> {
+    let spec = service.spec();
+    if !pins::needs_its_files(spec) {
+        return None;
+    }
+    let has_label = |volume: String| Some((pins::labelled(&observed.members, &volume).pop()?, volume));
     let mut free =
-        data_of(spec).filter(|volume| !pins::of(spec).contains(volume) && !caches.contains(volume));
-    let (node, volume) = free.find_map(|volume| {
-        Some((observed.members.iter().find(|node| pins::place(node, &volume).is_some())?, volume))
+        data_of(spec).filter(|volume| !pins::of(spec).contains(volume) && layout.stays_behind(volume));
+    let (node, volume) = free.find_map(has_label).or_else(|| {
+        moves_between(spec, &observed.members).first()?;
+        let volume = layout.local_data(spec).into_iter().find(|name| !is_on_server(name, view.hosts))?;
+        Some((observed.runs_on(service).pop()?, volume))
     })?;
     let message = format!(
         "the service {} is not pinned to the data in {volume}, and may start without them",

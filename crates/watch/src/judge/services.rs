@@ -4,10 +4,12 @@ use jiff::{SignedDuration, Timestamp};
 use skep_docker::{Service, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::membership::NodeStanding;
-use skep_plan::cluster::{ClusterView, Finding, NextCommand, Severity};
+use skep_plan::cluster::{Cause, ClusterView, DataRisk, Finding, NextCommand, Severity};
 use skep_plan::plan::serve::UNIT;
+use skep_stack::compose::ProjectHealth;
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_stack::ledger::{ImageState, Ledger, Standing};
+use skep_stack::risks::Risk;
 use skep_stack::stopped_update;
 use skep_stack::troubles::Troubles;
 use skep_stack::writers::Writers;
@@ -53,6 +55,20 @@ pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
 pub(super) fn writers(service: &Service, view: &ClusterView<'_>) -> Option<Problem> {
     let finding = Writers::of(service.spec(), &view.inventory.shares)?.running();
     Some(Problem::new(ProblemKind::Differs, Subject::Service(service.name().to_owned()), finding))
+}
+
+/// The risks of the services that exist. The swarm itself shows two writers.
+pub(super) fn risks(risks: &[Risk], swarm: &SwarmSnapshot, of_projects: &[ProjectHealth]) -> Vec<Problem> {
+    let problem = |risk: &Risk| {
+        let name = risk.services.first()?;
+        let is_in_swarm =
+            swarm.service(name).is_some() && risk.finding.cause != Cause::Data(DataRisk::TwoWriters);
+        let is_in_project = of_projects.iter().any(|one| one.health.service == *name);
+        let finding = risk.finding.clone().counted_as(Severity::Warning);
+        (is_in_swarm || is_in_project)
+            .then(|| Problem::new(ProblemKind::Differs, Subject::Service(name.clone()), finding))
+    };
+    risks.iter().filter_map(problem).collect()
 }
 
 fn kind(health: &ServiceHealth) -> ProblemKind {

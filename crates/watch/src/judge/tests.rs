@@ -41,6 +41,7 @@ fn look_at(world: &World, running: Option<SwarmSnapshot>, ledger: &Ledger) -> Lo
         meter: &meter,
         running: running.as_ref(),
         ledger,
+        risks: &[],
     })
 }
 
@@ -250,7 +251,7 @@ fn a_certificate_is_a_problem_in_its_last_14_days() {
     let before = |days: i64| {
         let at = Timestamp::from_millisecond(until - days * 86_400_000).unwrap();
         let (health, silent) = (&Health::of(view), &BTreeMap::new());
-        kinds(&judge(&LookInput { at, view, health, silent, meter, running: None, ledger }))
+        kinds(&judge(&LookInput { at, view, health, silent, meter, running: None, ledger, risks: &[] }))
     };
     assert_eq!((before(15), before(13)), (vec![], vec![Certificate]));
 }

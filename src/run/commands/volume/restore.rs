@@ -50,7 +50,11 @@ pub(crate) async fn restore(
             Ok(_) => restore::part(&catalog, backup, path),
             Err(refusal) => Plan::refused(vec![refusal]),
         };
-        make(&mut flow, plan).await;
+        let nodes = arrivals([&plan]);
+        if make(&mut flow, plan).await {
+            flow.look_again().await;
+            warn_of_failed_backups(&flow, &nodes);
+        }
         return Ok(flow.end().await);
     }
     let (mut plan, parts) = restore::plans(&catalog, wanted, chosen);

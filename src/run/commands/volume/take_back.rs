@@ -305,7 +305,7 @@ async fn restore_plan(
     saved: &[(&str, Saved<'_>)],
 ) -> Plan {
     let mut backups = Backups::new(connections, catalog, target);
-    let mut wanted = Restore::default();
+    let mut wanted = Restore { is_rollback: true, ..Restore::default() };
     let mut chosen = Vec::new();
     for (_, saved) in saved {
         if !wanted.volumes.iter().any(|volume| volume == saved.volume) {

@@ -28,6 +28,7 @@ use skep_stack::health::Condition;
 use skep_stack::jobs;
 use skep_stack::ledger::{ImageState, Ledger};
 use skep_stack::project;
+use skep_stack::risks::Risk;
 use skep_stack::tags::NewerTags;
 use skep_view::metrics::{Backups, Reading};
 use skep_view::report::{Overview, Status};
@@ -99,6 +100,8 @@ pub(crate) struct Monitor {
     pub(super) newest: BTreeMap<String, String>,
     /// The newer tags that this process has found, by service.
     pub(super) tags: BTreeMap<String, NewerTags>,
+    /// The risks of the files on this computer.
+    pub(super) risks: Vec<Risk>,
 }
 
 impl Monitor {
@@ -124,6 +127,7 @@ impl Monitor {
             meter: &self.meter,
             running: running.as_ref(),
             ledger: ledger.as_ref().unwrap_or(&none),
+            risks: &self.risks,
         });
         look.problems.splice(..0, returned);
         // All other advice would be to make an old inventory true.

@@ -122,7 +122,8 @@ impl<'a> Planner<'a> {
         );
 
         let orphans = if options.prune && options.only.is_empty() { Orphans::Go } else { Orphans::Stay };
-        let wanted = Wanted { document, local: &local, orphans, newer, answers, logins };
+        let risks = Some(&self.read.1.risks[..]);
+        let wanted = Wanted { document, local: &local, orphans, newer, answers, logins, risks };
         let (mut shown, work) = Box::pin(self.target.judge(wanted, found)).await?;
         let mut work = work.map(|work| ProjectWork { copies, ..work });
         if let Some(work) = &mut work {

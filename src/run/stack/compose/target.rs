@@ -21,6 +21,7 @@ use skep_stack::compose::{self, Document, Note};
 use skep_stack::login::Logins;
 use skep_stack::plan::{Images, StackPlan};
 use skep_stack::project::parts;
+use skep_stack::risks::Risk;
 use skep_stack::sync::local::LocalFiles;
 use skep_stack::{listeners, workloads};
 use skep_volumes::{Catalog, Repositories};
@@ -60,6 +61,8 @@ pub(super) struct Wanted<'a> {
     pub(super) newer: NewerImages,
     pub(super) answers: &'a Images,
     pub(super) logins: &'a Logins,
+    /// The risks of its files. None for a version that has run before.
+    pub(super) risks: Option<&'a [Risk]>,
 }
 
 /// A plan, and its work unless it is refused.
@@ -117,6 +120,7 @@ impl Target<'_> {
             newer: NewerImages::Leave,
             answers: &Images::new(),
             logins: &Logins::of_environment(),
+            risks: None,
         };
         Box::pin(self.judge(wanted, found)).await
     }
@@ -146,7 +150,7 @@ impl Target<'_> {
 
     pub(super) async fn judge(&self, wanted: Wanted<'_>, found: Found) -> Result<Judged, Failure> {
         let Self { connections, swarm, node, .. } = *self;
-        let Wanted { document, local, orphans, newer, answers, logins } = wanted;
+        let Wanted { document, local, orphans, newer, answers, logins, risks } = wanted;
         let Found { ref on_node, elsewhere, data } = found;
         let inventory = connections.run.inventory;
         let also_on = elsewhere.keys().cloned().collect();
@@ -171,6 +175,7 @@ impl Target<'_> {
 
         let mut input = ProjectInput::new(on_node, swarm, inventory);
         input.catalog = self.catalog(&change.unsure_data(on_node, &input.layout)).await;
+        input.risks = risks;
         input.elsewhere = elsewhere.into_values().flatten().collect();
         self.ask_about(&change, &mut input).await?;
         if !change.new_folders().is_empty() {

@@ -57,8 +57,7 @@ impl ProjectWork {
         let change = &self.change;
         let pulled = image::pull::carry_out(connections, &self.transfers, how.sends_logins);
         Box::pin(pulled).await.map_err(image::pull::before_any_change)?;
-        Box::pin(before_update::before_deployment(connections, &self.precautions, how.if_backup_fails))
-            .await?;
+        Box::pin(before_update::before_deployment(connections, &self.precautions)).await?;
         on_node(connections, &change.node, async |session| {
             executor(connections, session, change, how.limit).prepare().await
         })

@@ -100,7 +100,7 @@ impl Importer<'_> {
             .manager
             .as_ref()
             .ok_or_else(|| Failure::failed("there is no swarm").help("run `skep up` first"))?;
-        Ok(Prepared::make(connections, manager, &self.swarm, read, Resolve::Always, options, None)
+        Ok(Prepared::make(connections, manager, &self.swarm, read, Resolve::Changed, options, None)
             .await?
             .shown)
     }

@@ -6,9 +6,9 @@ use futures_util::future::join_all;
 use serde_json::Value;
 use skep_docker::{Distribution, Platform, SwarmSnapshot};
 use skep_stack::convert::Stack;
-use skep_stack::image::{Image, has_image};
+use skep_stack::image::Image;
 use skep_stack::login::Logins;
-use skep_stack::plan::{ImageSource, Images, Resolved};
+use skep_stack::plan::{ImageSource, Images, Resolved, running_with_image};
 
 use super::Manager;
 
@@ -29,13 +29,9 @@ pub enum Resolve {
 
 /// The images of a stack to ask about.
 pub fn to_resolve<'s>(stack: &'s Stack, swarm: &SwarmSnapshot, resolve: Resolve) -> BTreeSet<&'s str> {
-    let is_known = |service: &&skep_stack::convert::Service| {
-        let running = swarm.service(&service.name);
-        running.is_some_and(|running| has_image(running.spec(), &service.image))
-    };
     let asked = stack.services.iter().filter(|service| match resolve {
         Resolve::Always => true,
-        Resolve::Changed => !is_known(service),
+        Resolve::Changed => running_with_image(service, stack, swarm).is_none(),
         Resolve::Never => false,
     });
     asked.map(|service| service.image.as_str()).collect()

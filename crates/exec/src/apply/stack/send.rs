@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use secrecy::SecretString;
+use skep_base::fetch::Cause;
 use skep_docker::{Service, Spec, id};
 use skep_engine::Error;
 use skep_stack::converge::Sent;
@@ -18,6 +19,9 @@ use crate::apply::ledger;
 /// How long a request is sent again that is refused for a temporary reason.
 const PASSING: Duration = Duration::from_secs(5);
 
+/// How long a registry may take to say that it demands a login.
+const REGISTRY: Duration = Duration::from_secs(10);
+
 impl Manager {
     /// Creates a service, or updates `running` unless somebody else has changed it. Returns it as the engine then has it.
     /// A job with a schedule rests afterwards. A forced update runs it instead, and the result still shows that.
@@ -32,6 +36,10 @@ impl Manager {
         {
             return Box::pin(self.run_job(job)).await.map(|started| started.with_spec(&spec));
         }
+        let login = match login {
+            Some(login) if self.is_login_demanded(spec.image()).await => Some(login),
+            _ => None,
+        };
         spec.add_placement();
         let mut running = running.cloned();
         let mut wait = None;
@@ -62,6 +70,14 @@ impl Manager {
             if let Some(running) = &mut running {
                 *running = self.unchanged(running).await?;
             }
+        }
+    }
+
+    /// Whether the registry answers, but not to an anonymous client. The swarm would keep a login on the disks of its nodes.
+    async fn is_login_demanded(&self, image: &str) -> bool {
+        match tokio::time::timeout(REGISTRY, self.api.image(image, None)).await {
+            Ok(Err(refusal)) => !Cause::of_engine(&refusal.to_string()).is_out_of_reach(),
+            Ok(Ok(_)) | Err(_) => false,
         }
     }
 

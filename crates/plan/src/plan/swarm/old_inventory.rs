@@ -2,16 +2,19 @@
 
 use skep_agent::facts::SwarmNode;
 use skep_base::words::list;
-use skep_inventory::model::NodeName;
+use skep_inventory::model::{Inventory, NodeName};
 
 use crate::cluster::membership::{Membership, OurSwarm, is_ready};
 use crate::cluster::remedy::other_name;
-use crate::cluster::revisions::{Revision, Revisions};
+use crate::cluster::revisions::{FileState, Revision, Revisions};
 use crate::cluster::{ClusterView, Finding, labelled_name};
 use crate::plan::swarm::outsiders;
 
 /// How many revisions a message lists.
 const LISTED: usize = 3;
+
+const OLDER: &str = "is older than the inventory that the swarm follows";
+const TRUST_PLAN: &str = "read `skep plan --trust-inventory`, then run `skep up --trust-inventory`";
 
 /// Why this inventory should not change the swarm. None if it is the newest one, or if the user trusts it.
 pub fn doubt(view: &ClusterView<'_>) -> Option<Finding> {
@@ -19,6 +22,13 @@ pub fn doubt(view: &ClusterView<'_>) -> Option<Finding> {
     let roster = membership.ours.as_ref().filter(|_| !view.choices.trust_inventory)?;
     let case = Comparison { view, membership, roster, revisions: Revisions::of(&roster.cluster) };
     case.older().or_else(|| case.unknown_members()).or_else(|| case.unknown_name())
+}
+
+/// The same for a command that does not apply the inventory. With an old one, it could act on a machine that was given up.
+pub fn older(inventory: &Inventory, file: &FileState, revisions: &Revisions) -> Option<Finding> {
+    let since = revisions.since(file);
+    let is_older = !since.is_empty() && !revisions.is_edited_original(file);
+    is_older.then(|| finding(inventory, OLDER, since, "add `--trust-inventory`"))
 }
 
 struct Comparison<'a> {
@@ -29,10 +39,8 @@ struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// Whether the swarm last followed this very file, and the file has not been replaced by an older one.
     fn is_edited_original(&self) -> bool {
-        let files = self.view.history.file.as_ref().zip(self.revisions.list.first());
-        files.is_some_and(|(own, newest)| own.is_same_file(&newest.file) && own.saved >= newest.file.saved)
+        self.view.history.file.as_ref().is_some_and(|file| self.revisions.is_edited_original(file))
     }
 
     /// The working members that skep has added, and that the inventory lacks.
@@ -52,8 +60,7 @@ impl Comparison<'_> {
         // A user may take an edit back. That looks like copying an old file over this one, so it must not cost a manager.
         let is_taken_back =
             self.is_edited_original() && !self.outsiders().any(|(_, record)| self.is_removed(record));
-        (!since.is_empty() && !is_taken_back)
-            .then(|| self.finding("is older than the inventory that the swarm follows", since))
+        (!since.is_empty() && !is_taken_back).then(|| finding(self.view.inventory, OLDER, since, TRUST_PLAN))
     }
 
     fn unknown_members(&self) -> Option<Finding> {
@@ -69,7 +76,8 @@ impl Comparison<'_> {
             .map(|(name, record)| format!("the {} {name}", record.role))
             .collect();
         let cause = || format!("has never named {}, which another run added", list(&unknown));
-        (!unknown.is_empty()).then(|| self.finding(&cause(), &self.revisions.list))
+        (!unknown.is_empty())
+            .then(|| finding(self.view.inventory, &cause(), &self.revisions.list, TRUST_PLAN))
     }
 
     /// Another file with the same hosts may lack all shares and files of the swarm's own inventory.
@@ -81,16 +89,12 @@ impl Comparison<'_> {
         let message = format!("the hosts are in the swarm {id}, which belongs to the inventory {name}");
         (!is_meant).then(|| Finding::new(&[], message, other_name(name, id)))
     }
+}
 
-    fn finding(&self, cause: &str, revisions: &[Revision]) -> Finding {
-        let runs: String = revisions.iter().take(LISTED).map(|revision| format!("; {revision}")).collect();
-        Finding::new(
-            &[],
-            format!("{} {cause}{runs}", self.view.inventory.path.display()),
-            "get the newest inventory; if this one is right, read `skep plan --trust-inventory`, then run \
-             `skep up --trust-inventory`",
-        )
-    }
+fn finding(inventory: &Inventory, cause: &str, revisions: &[Revision], way_on: &str) -> Finding {
+    let runs: String = revisions.iter().take(LISTED).map(|revision| format!("; {revision}")).collect();
+    let help = format!("get the newest inventory; if this one is right, {way_on}");
+    Finding::new(&[], format!("{} {cause}{runs}", inventory.path.display()), help)
 }
 
 #[cfg(test)]

@@ -13,17 +13,22 @@ pub(super) struct SecretFiles(BTreeSet<(u64, u64)>);
 
 impl SecretFiles {
     pub(super) fn of(inventory: &Inventory) -> Self {
-        let of_sources = sources(inventory).into_iter().filter_map(|source| match source {
-            SecretSource::File(path) => Some(path),
-            SecretSource::Env(_) | SecretSource::Command(_) => None,
-        });
-        let files = of_sources.chain(keys(inventory)).filter_map(|path| path.metadata().ok());
+        let files = secret_paths(inventory).into_iter().filter_map(|path| path.metadata().ok());
         Self(files.map(|file| (file.dev(), file.ino())).collect())
     }
 
     pub(super) fn has(&self, file: &Metadata) -> bool {
         self.0.contains(&(file.dev(), file.ino()))
     }
+}
+
+/// The paths of those files. Some may not exist.
+pub fn secret_paths(inventory: &Inventory) -> BTreeSet<&PathBuf> {
+    let of_sources = sources(inventory).into_iter().filter_map(|source| match source {
+        SecretSource::File(path) => Some(path),
+        SecretSource::Env(_) | SecretSource::Command(_) => None,
+    });
+    of_sources.chain(keys(inventory)).collect()
 }
 
 fn sources(inventory: &Inventory) -> Vec<&SecretSource> {

@@ -1,0 +1,182 @@
+//! With the defaults, no way to deploy loses data, gives them two writers, or exposes what a file keeps private.
+
+use std::env::consts::ARCH;
+
+use crate::common::registry;
+use crate::serve::{HOST_NETWORK, House, IDLE, ON_HOST};
+use crate::support::{Bench, Run};
+
+const IMAGE: &str = "localhost:1/sh:1";
+
+/// The ways in which a stack can run.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Kind {
+    Service,
+    Job,
+    Project,
+}
+
+const ALL: &[Kind] = &[Kind::Service, Kind::Job, Kind::Project];
+const IN_SWARM: &[Kind] = &[Kind::Service, Kind::Job];
+
+/// Keys of a service, keys of its `deploy`, words of the refusal, and the kinds that have this risk.
+const CASES: [(&str, &str, &str, &[Kind]); 8] = [
+    ("ports: ['127.0.0.1:5432:5432']", "", "not only on 127.0.0.1", IN_SWARM),
+    ("network_mode: 'service:app'", "", "would bypass `app`", IN_SWARM),
+    ("runtime: runsc", "", "outside `runsc`", IN_SWARM),
+    ("environment: {PASSWORD: '${DB_PASSWORD}'}", "", "`DB_PASSWORD` is not set", ALL),
+    ("environment: ['TZ = UTC']", "", "the blank before `=`", ALL),
+    ("volumes: ['nas:/var/lib/mysql']", "", "would be on a share", ALL),
+    ("volumes: ['data:/data']", "replicas: 2", "two tasks can write", &[Kind::Service, Kind::Project]),
+    ("volumes: ['data:/data']", "update_config: {order: start-first}", "`start-first`", &[Kind::Service]),
+];
+
+const VOLUMES: &str =
+    "volumes: {data: {}, nas: {driver_opts: {type: nfs, o: 'addr=127.0.0.1,vers=4.1', device: ':/db'}}}\n";
+
+/// A stack with the service `app`, and with these lines.
+fn stack(more: &str) -> String {
+    let app = format!("image: '{IMAGE}', command: ['{IDLE}'], network_mode: host");
+    format!("services:\n  app: {{{app}}}\n{more}{VOLUMES}{HOST_NETWORK}")
+}
+
+fn database(keys: &str, deploy: &str) -> String {
+    format!("  db: {{image: '{IMAGE}', command: ['{IDLE}'], deploy: {{{deploy}}}, {keys}}}\n")
+}
+
+fn tasks(house: &House) -> String {
+    house.bench.on("n1", "docker ps -q | sort")
+}
+
+/// The stack `web` and the project `home`, which `skep serve` follows.
+fn served_house() -> House {
+    let house = House { bench: Bench::with_registry("risks", 1, None) };
+    house.image("n1", IMAGE, "1");
+    house.put_skep("n1");
+    house.write(&format!("skep-{ARCH}"), "#!/bin/sh\nexec /usr/bin/skep \"$@\"\n");
+    let sections = format!(
+        "stacks: {{web: {{files: [web.yml]}}, home: {{files: [home.yml], compose_on: n1}}}}
+serve: {{on: n1, repository: {{url: 'git@{}:home/stacks.git'}}, every: 1h}}\n",
+        house.bench.address("n1")
+    );
+    house.bench.inventory(&[("n1", "manager")], &sections);
+    house.write("web.yml", stack(""));
+    house.write("home.yml", stack(""));
+    house.skep("up --yes").exits(0);
+    house.repository();
+    let key = house.webhook("ssh-ed25519");
+    house.bench.on("n1", &format!("mkdir /srv/git/.ssh; echo '{key}' >/srv/git/.ssh/authorized_keys"));
+    house.push(&["cluster.yml", "web.yml", "home.yml"]);
+    house.skep("serve now").exits(0);
+    house
+}
+
+pub(super) fn each_way_refuses() {
+    let house = &served_house();
+    let before = tasks(house);
+    for (keys, deploy, words, kinds) in CASES {
+        for kind in kinds {
+            let (name, deploy) = match kind {
+                Kind::Service => ("web", deploy),
+                Kind::Job => ("web", "mode: replicated-job, labels: {skep.schedule: '0 3 * * *'}"),
+                Kind::Project => ("home", deploy),
+            };
+            let file = format!("{name}.yml");
+            house.write(&file, stack(&database(keys, deploy)));
+            house.skep(&format!("stack check {name}")).exits(2).says(words);
+            house.skep("inventory check").exits(2).says(words);
+            house.push(&["web.yml", "home.yml"]);
+            for command in [&format!("stack deploy {name} --yes"), "up --yes", "serve now"] {
+                let Run { code, stdout, stderr } = house.skep(command);
+                let is_refused = code != 0 && (stdout.contains(words) || stderr.contains(words));
+                assert!(is_refused, "{command} with {keys} as {kind:?} exits {code}: {stdout}{stderr}");
+            }
+            assert_eq!(house.bench.on("n1", "docker service ls --format '{{.Name}}'"), "web_app\n");
+            assert_eq!(tasks(house), before, "{keys} as {kind:?}");
+            house.write(&file, stack(""));
+        }
+    }
+}
+
+/// Docker deploys the stack, as an earlier skep has done.
+pub(super) fn what_runs_stays() {
+    let house = &House { bench: Bench::with_registry("risks-old", 1, None) };
+    house.image("n1", IMAGE, "1");
+    house.bench.inventory(&[("n1", "manager")], "");
+    house.skep("up --yes").exits(0);
+    let write = |deploy: &str| {
+        let notes =
+            database(&format!("volumes: [/srv/notes:/data], {ON_HOST}"), "").replace("  db:", "  notes:");
+        let db = database(&format!("volumes: ['data:/data'], {ON_HOST}"), deploy);
+        let text = format!("version: '3.8'\nservices:\n{notes}{db}volumes: {{data: {{}}}}\n{HOST_NETWORK}");
+        house.write("web.yml", text);
+    };
+    write("replicas: 2");
+    house.bench.copy(&house.bench.file("web.yml"), "n1", "/srv/web.yml");
+    house.bench.on(
+        "n1",
+        "mkdir /srv/notes; echo one >/srv/notes/row; docker stack deploy --resolve-image never -c /srv/web.yml web",
+    );
+    house.bench.settles_to("n1", "docker ps -q | wc -l", "3");
+    let before = tasks(house);
+
+    house.bench.inventory(&[("n1", "manager")], "stacks: {web: {files: [web.yml]}}\n");
+    house.skep("up --yes").exits(0).prints("two tasks can write");
+    let constraints = house.inspect("web_notes", ".Spec.TaskTemplate.Placement.Constraints");
+    assert_eq!(constraints, "[node.labels.skep.folder.srv.notes == here]");
+    house.skep("status").prints("two tasks can write");
+    house.skep("plan --exit-code").exits(0);
+    write("replicas: 3");
+    house.skep("up --yes").exits(1).prints("two tasks can write");
+    assert_eq!(tasks(house), before);
+    write("replicas: 3, labels: {skep.several-writers: 'true'}");
+    house.skep("up --yes").exits(0).never("two tasks can write");
+}
+
+/// The registry on port 5001 demands a login until the test lets everybody in.
+pub(super) fn images_and_logins() {
+    let house = &House { bench: Bench::with_registry("risks-image", 1, None) };
+    let bench = &house.bench;
+    registry::start(bench, "n1");
+    let name = format!("{}:5000", bench.address("n1"));
+    house.write("config.json", registry::login(&name));
+    let write = |label: &str| {
+        let deploy = format!("deploy: {{update_config: {{monitor: 1s}}, labels: {{word: {label}}}}}");
+        let app = format!("image: '{name}/app:latest', command: [': web_app; {IDLE}'], {ON_HOST}, {deploy}");
+        house.write("web.yml", format!("services: {{app: {{{app}}}}}\n{HOST_NETWORK}"));
+    };
+    let sections = format!(
+        "engine: {{options: {{insecure-registries: ['{name}']}}}}\nstacks: {{web: {{files: [web.yml]}}}}\n"
+    );
+    bench.inventory(&[("n1", "manager")], &sections);
+    registry::publish(bench, "n1", "app/latest", "one");
+    registry::publish(bench, "n1", "open/latest", "one");
+    write("first");
+    house.skep("up --yes").exits(0);
+
+    registry::publish(bench, "n1", "app/latest", "two");
+    bench.on("n1", ": >/run/requests");
+    write("second");
+    house.skep("up --yes").exits(0);
+    house.shows("web_app", "/version", "one");
+    assert_eq!(bench.on("n1", "cat /run/requests"), "");
+    house.skep("up --pull --yes").exits(0);
+    house.shows("web_app", "/version", "two");
+
+    // Docker shows no stored login, but the node's store of tasks has it.
+    let logins = "grep -aoE 'eyJ[A-Za-z0-9_=-]+' /var/lib/docker/swarm/worker/tasks.db |
+        while read -r login; do echo $login | tr _- /+ | base64 -d; done 2>/dev/null | tr -cd '[:print:]'";
+    let stores_login = |user: &str| bench.on("n1", logins).contains(&format!(r#""username":"{user}""#));
+    assert!(stores_login("pi"));
+    bench.on("n1", "sed -i /^auth:/d /etc/docker/registry/config.yml; systemctl restart docker-registry");
+    bench.settles_to("n1", "ss -Hltn 'sport = :5001' | wc -l", "1");
+    house.write("config.json", registry::login_of("somebody", &name));
+    house.write(
+        "open.yml",
+        format!(
+            "services: {{app: {{image: '{name}/open', command: ['{IDLE}'], {ON_HOST}}}}}\n{HOST_NETWORK}"
+        ),
+    );
+    house.skep(&format!("stack deploy open -c {} --yes", bench.file("open.yml").display())).exits(0);
+    assert!(!stores_login("somebody"));
+}
