@@ -165,8 +165,8 @@ fn anonymous() {
     let (bench, line) = (&lab("gate-anon"), "add `- db-db:/db` to its `volumes`");
     ["n1", "n2"].iter().for_each(|node| import(bench, node, "-c 'VOLUME /db' - localhost/app"));
     deploy_on_n2(bench, &stack("", "")).says(line);
-    for command in ["stack restart web", "node drain n2"] {
-        skep(bench, command).exits(1).prints("would lose 1 KiB in 1 file in /db").prints(line);
+    for (command, code) in [("stack restart web", 1), ("node drain n2", 6)] {
+        skep(bench, command).exits(code).prints("would lose 1 KiB in 1 file in /db").prints(line);
     }
     bench.skep(&["shutdown"]).exits(1).prints("deletes the anonymous volume").prints("1 file in /db");
     has_started(bench, "n2", 1);

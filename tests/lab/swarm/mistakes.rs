@@ -72,9 +72,12 @@ fn old_copy() {
         .prints("is older")
         .prints("made n2 a manager, added the manager n3");
     bench.skep_elsewhere(&format!("{old}# edited\n"), &up).exits(6).prints("has never named the manager n3");
-    for command in
-        ["stack exec web_db true", "stack restart web --yes", "node drain n1 --yes", "volume backup"]
-    {
+    for command in [
+        "stack exec web_db true",
+        "stack restart web --yes",
+        "node drain n1 --yes",
+        "swarm rotate-tokens --yes",
+    ] {
         let words = Vec::from_iter(command.split(' '));
         let run = bench.skep_elsewhere(&old, &words).exits(6);
         assert!((run.stdout + &run.stderr).contains("is older"), "{command}");

@@ -90,6 +90,11 @@ fn engine_titles(plan: &Plan) -> Vec<String> {
     titles(plan).into_iter().filter(|title| !other.iter().any(|words| title.contains(words))).collect()
 }
 
+/// Whether the plan writes the file that keeps unattended-upgrades from the engine.
+fn excludes_unattended(world: &World) -> bool {
+    titles(&plan(world)).iter().any(|title| title.contains("51skep-engine"))
+}
+
 fn only(findings: &[Finding]) -> &Finding {
     assert_eq!(findings.len(), 1, "{findings:?}");
     &findings[0]
@@ -116,8 +121,7 @@ fn unattended_upgrades_are_kept_from_the_engine_of_the_distribution() {
         (None, DOCKERS, false),
         (Some(EngineSource::Keep), DISTROS, false),
     ] {
-        let titles = titles(&plan(&host(source, installed)));
-        assert_eq!(titles.iter().any(|title| title.contains("51skep-engine")), is_written, "{titles:?}");
+        assert_eq!(excludes_unattended(&host(source, installed)), is_written, "{source:?} {installed:?}");
     }
 }
 
@@ -143,7 +147,8 @@ fn dockers_engine_is_settled_once_its_repository_and_its_hold_are() {
     let mut world = host(Some(EngineSource::Docker), DOCKERS);
     world.inventory.engine.hold = Some(true);
     let first = engine_titles(&plan(&world));
-    assert_eq!(first.len(), 3, "{first:?}");
+    assert_eq!(first.len(), 2, "{first:?}");
+    assert!(excludes_unattended(&world));
     let node = &world.inventory.nodes[0];
     let (resources, problem) = desire::resources(
         &world.inventory,
@@ -162,6 +167,7 @@ fn dockers_engine_is_settled_once_its_repository_and_its_hold_are() {
         world.hosts.get_mut(&NodeName::from("n1")).unwrap().observed.insert(key, Ok(settled));
     }
     assert_eq!(engine_titles(&plan(&world)), [""; 0]);
+    assert!(!excludes_unattended(&world));
 }
 
 #[test]
