@@ -102,14 +102,11 @@ fn two_writers(bench: &Bench) {
 }
 
 fn a_wrong_tag_is_no_lost_volume(bench: &Bench) {
-    let db = |settings| service("db", IDLE, settings, "volumes: ['data:/db']") + VOLUMES;
-    let constraint = "placement: {constraints: [node.labels.skep.volume.new_data == here]}";
-    deploy(bench, "new", &db("").replace("sh:1", "sh:typo"), &[]).exits(1).prints(constraint);
-    // The swarm may have tried either node, or both.
-    for node in ["n1", "n2"] {
-        bench.on(node, "docker volume create new_data");
-    }
-    deploy(bench, "new", &db(constraint), &[]).exits(0);
+    let db = &(service("db", IDLE, "", "volumes: ['data:/db']") + VOLUMES);
+    deploy(bench, "new", &db.replace("sh:1", "sh:typo"), &[])
+        .exits(1)
+        .prints("the node of the volume new_data");
+    deploy(bench, "new", db, &[]).exits(0);
 }
 
 fn secrets_of_a_crash(bench: &Bench) {

@@ -180,9 +180,8 @@ stacks: {{web: {{files: [web.yml]}}, shed: {{files: [shed.yml], compose_on: n2}}
             assert!(printed.contains(&format!("skep {command}")), "{printed}");
             println!("{}", skep(bench, &command).exits(0).stdout);
         }
-        for command in ["up", "up --pull"] {
-            skep(bench, command).exits(0).prints("--retry-image web_db");
-        }
+        skep(bench, "up").exits(0);
+        skep(bench, "up --pull").exits(0).prints("--retry-image web_db");
         skep(bench, "plan --exit-code").exits(0);
         assert_eq!(pages(), format!("{word}\n{word}\n"));
     };
