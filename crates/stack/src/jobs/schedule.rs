@@ -1,11 +1,9 @@
 //! The times of a cron expression in a time zone.
 
-use std::cmp::Ordering;
-
+use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule, Year};
-use croner::{CivilDate, CivilDateTime, CivilTime, Cron, CronDateTime, CronError, Resolution, Weekday};
-use jiff::tz::{AmbiguousOffset, TimeZone};
-use jiff::{SignedDuration, Timestamp, ZonedDateTime};
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
 
 /// A list of all minutes has 169 characters.
 const LONGEST: usize = 1000;
@@ -49,9 +47,8 @@ impl Schedule {
         match &self.times {
             Times::Every(interval) => Timestamp::from_second((second / interval + 1) * interval).ok(),
             Times::Cron(cron) => {
-                let start =
-                    LocalTime(Timestamp::from_second(second).ok()?.to_zoned_datetime(self.zone.clone()));
-                Some(cron.find_next_occurrence(&start, false).ok()?.0.timestamp())
+                let start = Timestamp::from_second(second).ok()?.to_zoned_datetime(self.zone.clone());
+                Some(cron.find_next_occurrence(&start, false).ok()?.timestamp())
             }
         }
     }
@@ -110,47 +107,4 @@ fn mistake(fields: &[&str], parser: &CronParser) -> String {
         }
     }
     "it needs five fields, or one of @hourly, @daily, @weekly, @monthly and @yearly".to_owned()
-}
-
-/// Lets croner use the version of jiff that skep has.
-#[derive(Clone)]
-struct LocalTime(ZonedDateTime);
-
-impl CronDateTime for LocalTime {
-    fn to_civil(&self) -> CivilDateTime {
-        let time = &self.0;
-        CivilDateTime::new(
-            CivilDate::from_parts_unchecked(time.year().into(), time.month() as u32, time.day() as u32),
-            CivilTime::from_parts_unchecked(time.hour() as u32, time.minute() as u32, time.second() as u32),
-        )
-    }
-
-    fn civil_weekday(&self) -> Weekday {
-        Weekday::from_days_from_sunday(self.0.weekday().to_sunday_zero_offset() as u32)
-    }
-
-    fn resolve_civil(&self, civil: CivilDateTime) -> Result<Resolution<Self>, CronError> {
-        resolve(civil, self.0.time_zone()).map_err(|_| CronError::InvalidDate)
-    }
-
-    fn checked_add_seconds(&self, seconds: i64) -> Option<Self> {
-        self.0.checked_add(SignedDuration::from_secs(seconds)).ok().map(Self)
-    }
-
-    fn cmp_instant(&self, other: &Self) -> Ordering {
-        self.0.cmp(&other.0)
-    }
-}
-
-fn resolve(civil: CivilDateTime, zone: &TimeZone) -> Result<Resolution<LocalTime>, jiff::Error> {
-    let date = jiff::civil::Date::new(civil.year() as i16, civil.month() as i8, civil.day() as i8)?;
-    let time = jiff::civil::Time::new(civil.hour() as i8, civil.minute() as i8, civil.second() as i8, 0)?;
-    let local = zone.to_ambiguous_zoned_datetime(date.to_datetime(time));
-    Ok(match local.offset() {
-        AmbiguousOffset::Unambiguous { .. } => Resolution::Single(LocalTime(local.earlier()?)),
-        AmbiguousOffset::Gap { .. } => Resolution::Gap,
-        AmbiguousOffset::Fold { .. } => {
-            Resolution::Ambiguous(LocalTime(local.clone().earlier()?), LocalTime(local.later()?))
-        }
-    })
 }
