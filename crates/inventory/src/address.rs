@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use super::check::is_word;
 use super::typing::is_lookalike;
 
 /// Whether a user can have this name. Allows many odd names, but no characters that are special in a shell or in
@@ -49,12 +50,7 @@ pub(super) fn address_trouble(address: &str) -> Option<(&'static str, &'static s
     if address.matches(':').count() == 1 {
         return Some(("contains a port", "write the port with the key `port:`"));
     }
-    let label = |part: &str| {
-        !part.is_empty()
-            && part.len() <= 63
-            && !part.starts_with('-')
-            && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_')
-    };
+    let label = |part: &str| is_word(part, "-_") && part.len() <= 63 && !part.starts_with('-');
     let name = address.trim_suffix('.');
     let number = name.rsplit('.').next().is_some_and(|last| last.chars().all(|c| c.is_ascii_digit()));
     (number || name.len() > 253 || !name.split('.').all(label))

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use skep_base::encoding;
 
-use super::diagnostic::Diagnostic;
+use super::diagnostic::{Diagnostic, Diagnostics};
 use super::model::{Inventory, RepositoryKey};
 
 /// The maximum size of a template or a script. Far above any that a person writes.
@@ -69,8 +69,11 @@ impl Templates {
     }
 }
 
-/// Reads all other files that the inventory names.
-pub(super) fn attach(inventory: &mut Inventory) -> Result<(), Diagnostic> {
+/// Reads all other files that the inventory names: templates, scripts of hooks and keys.
+///
+/// # Errors
+/// Fails at the first file that cannot be read.
+pub fn attach(inventory: &mut Inventory) -> Result<(), Diagnostics> {
     for hook in &mut inventory.hooks {
         if let Some(script) = &hook.script {
             hook.text = text(script, "script")?;

@@ -71,10 +71,18 @@ impl Checker<'_> {
         }
         value(text)
     }
+
+    /// The seconds that a hook or a freeze may take. Ten minutes without the key.
+    fn time_limit(&mut self, seconds: Option<&Spot<u64>>) -> u64 {
+        if let Some(seconds) = seconds.filter(|seconds| !(1..=86_400).contains(&seconds.value)) {
+            self.error(seconds, "this is not a time from a second to a day", "write `90s`, `10m` or `1h`");
+        }
+        seconds.map_or(600, value)
+    }
 }
 
 /// Whether the text is not empty, and has only ASCII letters, digits and these signs.
-fn is_word(text: &str, signs: &str) -> bool {
+pub(crate) fn is_word(text: &str, signs: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
 }
 

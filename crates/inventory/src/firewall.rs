@@ -1,6 +1,5 @@
 //! The ports that are closed to other machines: the key `firewall`.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::ops::RangeInclusive;
 
@@ -16,7 +15,8 @@ use super::located_value::{Entries, Spot};
 const AUTO: &str = "auto";
 
 /// The key as it is written: `true`, `false`, `auto`, or a mapping. None stands for `false`.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, JsonSchema)]
+#[schemars(rename = "Firewall", description = "", schema_with = "schema")]
 pub struct FirewallKeys(pub(super) Option<Limits>);
 
 /// A firewall that also limits ports of your choice.
@@ -61,14 +61,8 @@ impl<'de> Visitor<'de> for KeysVisitor {
     }
 }
 
-impl JsonSchema for FirewallKeys {
-    fn schema_name() -> Cow<'static, str> {
-        "Firewall".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        json_schema!({"anyOf": [{"type": "boolean"}, {"const": AUTO}, generator.subschema_for::<Limits>()]})
-    }
+fn schema(generator: &mut SchemaGenerator) -> Schema {
+    json_schema!({"anyOf": [{"type": "boolean"}, {"const": AUTO}, generator.subschema_for::<Limits>()]})
 }
 
 /// The firewall of all nodes.

@@ -3,12 +3,11 @@
 
 mod numbers;
 
-use std::borrow::Cow;
 use std::fmt;
 use std::path::PathBuf;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::de::value::MapAccessDeserializer;
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{
     Deserialize, DeserializeSeed, Deserializer, Error, IgnoredAny, IntoDeserializer, MapAccess, SeqAccess,
     Unexpected, Visitor,
@@ -185,6 +184,8 @@ impl<'de> Visitor<'de> for NodeVisitor {
 }
 
 /// A node in a list.
+#[derive(JsonSchema)]
+#[schemars(rename = "ListedNode", description = "", schema_with = "listed_schema")]
 struct Listed {
     name: Option<Spot<String>>,
     node: NodeKeys,
@@ -219,28 +220,22 @@ impl<'de> Visitor<'de> for ListedVisitor {
     }
 }
 
-impl JsonSchema for Listed {
-    fn schema_name() -> Cow<'static, str> {
-        "ListedNode".into()
+fn listed_schema(generator: &mut SchemaGenerator) -> Schema {
+    let mut schema = NodeKeys::json_schema(generator);
+    let node = schema.ensure_object();
+    let name = serde_json::json!({"type": "string", "description": "A name of your choice."});
+    if let Some(properties) = node.get_mut("properties").and_then(|properties| properties.as_object_mut()) {
+        properties.insert("name".to_owned(), name);
     }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let mut schema = NodeKeys::json_schema(generator);
-        let node = schema.ensure_object();
-        let name = serde_json::json!({"type": "string", "description": "A name of your choice."});
-        if let Some(properties) = node.get_mut("properties").and_then(|properties| properties.as_object_mut())
-        {
-            properties.insert("name".to_owned(), name);
-        }
-        if let Some(required) = node.get_mut("required").and_then(|required| required.as_array_mut()) {
-            required.push("name".into());
-        }
-        schema
+    if let Some(required) = node.get_mut("required").and_then(|required| required.as_array_mut()) {
+        required.push("name".into());
     }
+    schema
 }
 
 /// One path or a list of paths.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, JsonSchema)]
+#[schemars(inline, description = "", schema_with = "paths_schema")]
 pub struct Paths(pub Vec<Spot<PathBuf>>);
 
 impl serde::Serialize for Paths {
@@ -302,25 +297,11 @@ impl<'de> Visitor<'de> for PathsVisitor {
         Ok(PathsForm::Number(number.to_string()))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<PathsForm, A::Error> {
-        let mut paths = Vec::new();
-        while let Some(path) = list.next_element()? {
-            paths.push(path);
-        }
-        Ok(PathsForm::Many(paths))
+    fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<PathsForm, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(list)).map(PathsForm::Many)
     }
 }
 
-impl JsonSchema for Paths {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        "Paths".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({"anyOf": [{"type": "string"}, {"type": "array", "items": {"type": "string"}}]})
-    }
+fn paths_schema(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({"anyOf": [{"type": "string"}, {"type": "array", "items": {"type": "string"}}]})
 }

@@ -45,13 +45,12 @@ pub mod plugins;
 pub mod sharing;
 mod typing;
 
-pub use attached::TEMPLATE_SUFFIX;
+pub use attached::{TEMPLATE_SUFFIX, attach};
 pub use check::clients::{is_everyone, network};
 pub(crate) use check::nfs4_path;
 pub use diagnostic::{Diagnostic, Diagnostics, Located, Location, Severity};
-pub use external_shares as elsewhere;
 pub use host_arg::{HostArg, HostArgError};
-pub use load::{DEFAULT_PATH, Loaded, Surroundings, attach, load, load_alone, read};
+pub use load::{DEFAULT_PATH, Loaded, Surroundings, load, load_alone, read};
 pub use located_value::{Entries, Spot};
 pub use model::Inventory;
 pub use nearest::nearest;

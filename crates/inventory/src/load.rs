@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use skep_base::encoding;
 
-use super::attached;
+use super::attached::attach;
 use super::check::check;
 use super::diagnostic::{Diagnostic, Diagnostics};
 use super::file::File;
@@ -86,14 +86,6 @@ pub fn load(path: &Path) -> Result<Loaded, Diagnostics> {
 pub fn load_alone(path: &Path) -> Result<Loaded, Diagnostics> {
     let text = text_of(path)?;
     read(path, &text, &Surroundings::of(path))
-}
-
-/// Reads the other files that the inventory names: templates, scripts of hooks and keys.
-///
-/// # Errors
-/// Fails at the first file that cannot be read.
-pub fn attach(inventory: &mut Inventory) -> Result<(), Diagnostics> {
-    Ok(attached::attach(inventory)?)
 }
 
 fn text_of(path: &Path) -> Result<String, Diagnostic> {

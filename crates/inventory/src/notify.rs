@@ -24,12 +24,18 @@ pub const MESSAGES_PER_DAY: u32 = 30;
 const VERSION: u32 = 1;
 
 /// Where messages go, as the inventory says. Addresses in files have not been read.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Notify {
+pub type Notify = Messages<AddressSource>;
+
+/// [`Notify`] with its secrets.
+pub type NotifySettings = Messages<Address>;
+
+/// Where messages go, and when.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Messages<A> {
     /// Each of them gets every message.
-    pub targets: Vec<Target<AddressSource>>,
+    pub targets: Vec<Target<A>>,
     /// What is called while the checks succeed.
-    pub heartbeat: Option<AddressSource>,
+    pub heartbeat: Option<A>,
     /// When warnings wait: `22:00-07:00`.
     pub quiet_hours: Option<String>,
     /// The most messages of one day.
@@ -59,24 +65,8 @@ pub enum Target<A = Address> {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShellCommand(pub String);
 
-/// [`Notify`] with its secrets.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the fields are those of `Notify`")]
-pub struct NotifySettings {
-    pub targets: Vec<Target>,
-    pub heartbeat: Option<Address>,
-    pub quiet_hours: Option<String>,
-    pub messages_per_day: u32,
-}
-
-impl Default for Notify {
-    fn default() -> Self {
-        Self { targets: Vec::new(), heartbeat: None, quiet_hours: None, messages_per_day: MESSAGES_PER_DAY }
-    }
-}
-
 /// Nothing is sent.
-impl Default for NotifySettings {
+impl<A> Default for Messages<A> {
     fn default() -> Self {
         Self { targets: Vec::new(), heartbeat: None, quiet_hours: None, messages_per_day: MESSAGES_PER_DAY }
     }

@@ -212,10 +212,6 @@ impl<'de> Visitor<'de> for SecretVisitor {
         Ok(Secret::Unusable("the value is missing"))
     }
 
-    fn visit_none<E: serde::de::Error>(self) -> Result<Secret, E> {
-        self.visit_unit()
-    }
-
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Secret, A::Error> {
         while list.next_element::<IgnoredAny>()?.is_some() {}
         Ok(Secret::Unusable("this is a list"))

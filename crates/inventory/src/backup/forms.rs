@@ -1,6 +1,5 @@
 //! The short and the long ways to write targets and rules.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::path::PathBuf;
 
@@ -12,9 +11,10 @@ use serde::de::{Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use super::{FrequentRule, VolumeRule};
 use crate::Spot;
 
-/// One target or a list of them. It is never empty, and derefs to the first address.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Targets(Vec<TargetKeys>);
+/// One target or a list of them. It is never empty.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(rename = "BackupTargets", description = "", schema_with = "targets_schema")]
+pub struct Targets(pub(crate) Vec<TargetKeys>);
 
 /// A target with a login of its own.
 #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
@@ -25,21 +25,6 @@ pub struct TargetKeys {
     pub to: Spot<String>,
     /// The file with the login. Default: `backup.credentials`.
     pub credentials: Option<Spot<PathBuf>>,
-}
-
-impl Targets {
-    /// All of them.
-    pub fn all(&self) -> &[TargetKeys] {
-        &self.0
-    }
-}
-
-impl std::ops::Deref for Targets {
-    type Target = Spot<String>;
-
-    fn deref(&self) -> &Spot<String> {
-        &self.0[0].to
-    }
 }
 
 impl<'de> Deserialize<'de> for Targets {
@@ -55,15 +40,9 @@ impl<'de> Deserialize<'de> for Targets {
     }
 }
 
-impl JsonSchema for Targets {
-    fn schema_name() -> Cow<'static, str> {
-        "BackupTargets".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let one = json_schema!({"anyOf": [{"type": "string"}, generator.subschema_for::<TargetKeys>()]});
-        json_schema!({"anyOf": [one, {"type": "array", "items": one, "minItems": 1}]})
-    }
+fn targets_schema(generator: &mut SchemaGenerator) -> Schema {
+    let one = json_schema!({"anyOf": [{"type": "string"}, generator.subschema_for::<TargetKeys>()]});
+    json_schema!({"anyOf": [one, {"type": "array", "items": one, "minItems": 1}]})
 }
 
 enum TargetsForm {

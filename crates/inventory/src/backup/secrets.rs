@@ -136,20 +136,17 @@ fn private_key(text: &str) -> Result<String, String> {
     let key: String = lines(text).filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect();
     // The second text is how the body of an OpenSSH key begins if it names a cipher.
     let is_locked = key.contains("ENCRYPTED") || key.contains("b3BlbnNzaC1rZXktdjEAAAAAC");
-    match key
-        .lines()
-        .next()
-        .is_some_and(|line| line.starts_with("-----BEGIN") && line.contains("PRIVATE KEY"))
-    {
-        false if key.starts_with("ssh-") || key.starts_with("ecdsa-") => {
-            Err("it is not a private key of SSH; name the file without `.pub`".to_owned())
-        }
-        false => Err("it is not a private key of SSH, which an SFTP server needs".to_owned()),
-        true if is_locked => {
-            Err("it has a passphrase, which a timer cannot type; make another key".to_owned())
-        }
-        true => Ok(key),
-    }
+    let first = key.lines().next().unwrap_or_default();
+    let cause = if first.starts_with("ssh-") || first.starts_with("ecdsa-") {
+        "it is not a private key of SSH; name the file without `.pub`"
+    } else if !first.starts_with("-----BEGIN") || !first.contains("PRIVATE KEY") {
+        "it is not a private key of SSH, which an SFTP server needs"
+    } else if is_locked {
+        "it has a passphrase, which a timer cannot type; make another key"
+    } else {
+        return Ok(key);
+    };
+    Err(cause.to_owned())
 }
 
 #[cfg(test)]

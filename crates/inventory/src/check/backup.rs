@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use super::nodes::either;
 use super::{Checker, is_word};
-use crate::backup::{Backup, BackupKeys, BackupTarget, FurtherTarget, TargetKeys, UnreadSecret, VolumeRule};
+use crate::backup::{
+    Backup, BackupKeys, BackupTarget, FurtherTarget, TargetKeys, Targets, UnreadSecret, VolumeRule,
+};
 use crate::located_value::value;
 use crate::model::Share;
 use crate::serve::time_of_day;
@@ -22,10 +25,7 @@ impl Checker<'_> {
         if keys.password.is_none() {
             self.error(keys, "the backups have no password", "add `password: {file: backup.password}`");
         }
-        if let Some(limit) = keys.longest_freeze.as_ref().filter(|limit| !(1..=86_400).contains(&limit.value))
-        {
-            self.error(limit, "this is not a time from a second to a day", "write `90s`, `10m` or `1h`");
-        }
+        let longest_freeze = self.time_limit(keys.longest_freeze.as_ref());
         let (targets, password) = (self.backup_targets(keys, shares), self.secret(keys.password.as_ref()));
         let (at, volumes) =
             (self.backup_time(keys), self.volume_rules(keys, shares, targets.as_deref().unwrap_or_default()));
@@ -37,7 +37,7 @@ impl Checker<'_> {
             credentials,
             at,
             keep: keys.keep.as_ref().map(value).unwrap_or_default(),
-            longest_freeze: keys.longest_freeze.as_ref().map_or(600, value),
+            longest_freeze,
             volumes,
             secrets: Err(UnreadSecret::NotAsked),
             to,
@@ -49,26 +49,23 @@ impl Checker<'_> {
     }
 
     fn backup_targets(&mut self, keys: &Spot<BackupKeys>, shares: &[Share]) -> Option<Vec<FurtherTarget>> {
-        let Some(written) = keys.to.as_ref().map(|targets| targets.all()) else {
+        let Some(Targets(written)) = &keys.to else {
             self.error(keys, "the backups have no target: `to` is missing", TARGETS);
             return None;
         };
         let targets: Vec<_> = written.iter().map(|one| self.backup_target(one, keys, shares)).collect();
         let targets: Vec<_> = targets.into_iter().collect::<Option<_>>()?;
+        let needs_a_login = targets.iter().any(|target| takes_a_login(&target.to));
         for (place, (one, target)) in written.iter().zip(&targets).enumerate() {
-            let needs_no_login =
-                |target: &FurtherTarget| matches!(target.to, BackupTarget::Folder(_) | BackupTarget::Nodes);
-            let general =
-                keys.credentials.as_ref().filter(|_| place == 0 && targets.iter().all(needs_no_login));
-            if let Some(path) = one.credentials.as_ref().or(general).filter(|_| needs_no_login(target)) {
-                if target.to == BackupTarget::Nodes {
-                    self.error(path, "the target `nodes` needs no login", "remove `credentials`");
-                } else {
-                    self.error(
-                        path,
-                        "a folder needs no login",
-                        "put `credentials` to its share under `shares`",
-                    );
+            let general = keys.credentials.as_ref().filter(|_| place == 0 && !needs_a_login);
+            if let Some(path) = one.credentials.as_ref().or(general) {
+                let on_share = "put `credentials` to its share under `shares`";
+                match target.to {
+                    BackupTarget::Nodes => {
+                        self.error(path, "the target `nodes` needs no login", "remove `credentials`")
+                    }
+                    BackupTarget::Folder(_) => self.error(path, "a folder needs no login", on_share),
+                    BackupTarget::Sftp { .. } | BackupTarget::S3(_) => {}
                 }
             }
             if targets[..place].iter().any(|earlier| earlier.to == target.to) {
@@ -103,11 +100,7 @@ impl Checker<'_> {
         if let Some((message, help)) = to.doubt(text) {
             self.warn(text, message, help);
         }
-        let login = one
-            .credentials
-            .as_ref()
-            .or(keys.credentials.as_ref())
-            .filter(|_| !matches!(to, BackupTarget::Folder(_) | BackupTarget::Nodes));
+        let login = either(&one.credentials, &keys.credentials).filter(|_| takes_a_login(&to));
         if matches!(to, BackupTarget::S3(_)) && login.is_none() {
             let help = "add `credentials: s3.env`, with `AWS_ACCESS_KEY_ID=` and `AWS_SECRET_ACCESS_KEY=`";
             self.error(text, "the bucket has no login", help);
@@ -225,6 +218,10 @@ impl Checker<'_> {
         }
         every
     }
+}
+
+fn takes_a_login(target: &BackupTarget) -> bool {
+    !matches!(target, BackupTarget::Folder(_) | BackupTarget::Nodes)
 }
 
 fn plain_name(name: &Spot<String>) -> String {

@@ -9,11 +9,6 @@ use crate::file;
 use crate::located_value::value;
 use crate::model::{Hook, HookPlace};
 
-/// How many seconds a hook may take if it has no `timeout`.
-const LIMIT: u64 = 10 * 60;
-/// The longest `timeout`: a day, in seconds.
-const LONGEST: u64 = 24 * 60 * 60;
-
 impl Checker<'_> {
     pub(super) fn hooks(&mut self) -> Vec<Hook> {
         let mut names = BTreeSet::new();
@@ -38,7 +33,7 @@ impl Checker<'_> {
             phase: hook.phase,
             script: hook.script.as_ref().map(|script| self.local_path(script)),
             text: self.hook_text(hook),
-            limit: self.hook_limit(hook),
+            limit: Duration::from_secs(self.time_limit(hook.timeout.as_ref())),
         }
     }
 
@@ -77,14 +72,5 @@ impl Checker<'_> {
             _ => {}
         }
         hook.run.as_ref().map(value).unwrap_or_default()
-    }
-
-    fn hook_limit(&mut self, hook: &file::Hook) -> Duration {
-        let seconds = hook.timeout.as_ref().map_or(LIMIT, |timeout| timeout.value);
-        if let Some(timeout) = hook.timeout.as_ref().filter(|timeout| !(1..=LONGEST).contains(&timeout.value))
-        {
-            self.error(timeout, "this is not a time from a second to a day", "write `90s`, `10m` or `1h`");
-        }
-        Duration::from_secs(seconds)
     }
 }

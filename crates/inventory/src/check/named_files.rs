@@ -34,7 +34,7 @@ impl Loaded {
             let written = keys
                 .to
                 .iter()
-                .flat_map(|targets| targets.all())
+                .flat_map(|targets| &targets.0)
                 .map(|one| one.credentials.as_ref().or(keys.credentials.as_ref()));
             for (at, (target, path)) in written.zip(backup.targets()) {
                 let Some((at, path)) = at.zip(path) else { continue };

@@ -1,6 +1,5 @@
 //! The keys of nodes and of `defaults`, as they are written.
 
-use std::borrow::Cow;
 use std::ops::{Deref, Range};
 use std::path::PathBuf;
 
@@ -13,8 +12,9 @@ use crate::model::{Connection, Role, Sudo};
 use crate::secret::Secret;
 
 /// Values for all nodes that do not set a key themselves: a node without the keys that only one machine can have.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(transparent)]
+#[schemars(description = "", schema_with = "defaults_schema")]
 pub struct Defaults(NodeKeys);
 
 impl Deref for Defaults {
@@ -41,20 +41,14 @@ impl Defaults {
     }
 }
 
-impl JsonSchema for Defaults {
-    fn schema_name() -> Cow<'static, str> {
-        "Defaults".into()
+fn defaults_schema(generator: &mut SchemaGenerator) -> Schema {
+    let mut schema = NodeKeys::json_schema(generator);
+    schema.insert("description".into(), "Values for all nodes that do not set a key themselves.".into());
+    schema.remove("required");
+    if let Some(keys) = schema.get_mut("properties").and_then(|keys| keys.as_object_mut()) {
+        keys.retain(|key, _| !KEYS_OF_ONE_MACHINE.contains(&key.as_str()));
     }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let mut schema = NodeKeys::json_schema(generator);
-        schema.insert("description".into(), "Values for all nodes that do not set a key themselves.".into());
-        schema.remove("required");
-        if let Some(keys) = schema.get_mut("properties").and_then(|keys| keys.as_object_mut()) {
-            keys.retain(|key, _| !KEYS_OF_ONE_MACHINE.contains(&key.as_str()));
-        }
-        schema
-    }
+    schema
 }
 
 /// One machine.

@@ -1,10 +1,10 @@
 //! `notify` and `heartbeat` as written. A value of the wrong shape is kept as such, because the parser's own errors
 //! would quote it.
 
-use std::borrow::Cow;
 use std::fmt;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::value::SeqAccessDeserializer;
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::ShellCommand;
@@ -12,7 +12,8 @@ use crate::secret::variable;
 use crate::{SecretSource, Spot};
 
 /// One target or a list of targets.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, JsonSchema)]
+#[schemars(rename = "Targets", description = "", schema_with = "targets_schema")]
 pub struct TargetKeys(pub Vec<Spot<TargetKey>>);
 
 /// A target as written.
@@ -25,7 +26,8 @@ pub enum TargetKey {
 }
 
 /// An address as written.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, JsonSchema)]
+#[schemars(rename = "Address", description = "", schema_with = "address_schema")]
 pub enum AddressKey {
     /// The address itself.
     Text(String),
@@ -125,12 +127,8 @@ impl<'de> Visitor<'de> for ShapeVisitor {
         Ok(Shape::Other)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Shape, A::Error> {
-        let mut items = Vec::new();
-        while let Some(item) = list.next_element()? {
-            items.push(item);
-        }
-        Ok(Shape::List(items))
+    fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Shape, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(list)).map(Shape::List)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Shape, A::Error> {
@@ -143,40 +141,28 @@ impl<'de> Visitor<'de> for ShapeVisitor {
     }
 }
 
-impl JsonSchema for AddressKey {
-    fn schema_name() -> Cow<'static, str> {
-        "Address".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        json_schema!({"anyOf": [{"type": "string"}, generator.subschema_for::<SecretSource>()]})
-    }
+fn address_schema(generator: &mut SchemaGenerator) -> Schema {
+    json_schema!({"anyOf": [{"type": "string"}, generator.subschema_for::<SecretSource>()]})
 }
 
-impl JsonSchema for TargetKeys {
-    fn schema_name() -> Cow<'static, str> {
-        "Targets".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let text = |description: &str| json_schema!({"type": "string", "description": description});
-        let mut url = generator.subschema_for::<AddressKey>();
-        url.insert("description".to_owned(), "The address, or where it comes from.".into());
-        let target = json_schema!({"anyOf": [
-            text("An address, such as `ntfy+https://ntfy.lan/home`."),
-            {
-                "type": "object",
-                "properties": {
-                    "file": text("A file with one address on each line."),
-                    "env": text("An environment variable with the address."),
-                    "url": url,
-                    "command": text("A command, run by `sh -c`. It gets each message on its standard input."),
-                },
-                "additionalProperties": false,
-                "minProperties": 1,
-                "maxProperties": 1,
+fn targets_schema(generator: &mut SchemaGenerator) -> Schema {
+    let text = |description: &str| json_schema!({"type": "string", "description": description});
+    let mut url = generator.subschema_for::<AddressKey>();
+    url.insert("description".to_owned(), "The address, or where it comes from.".into());
+    let target = json_schema!({"anyOf": [
+        text("An address, such as `ntfy+https://ntfy.lan/home`."),
+        {
+            "type": "object",
+            "properties": {
+                "file": text("A file with one address on each line."),
+                "env": text("An environment variable with the address."),
+                "url": url,
+                "command": text("A command, run by `sh -c`. It gets each message on its standard input."),
             },
-        ]});
-        json_schema!({"anyOf": [target, {"type": "array", "items": target}]})
-    }
+            "additionalProperties": false,
+            "minProperties": 1,
+            "maxProperties": 1,
+        },
+    ]});
+    json_schema!({"anyOf": [target, {"type": "array", "items": target}]})
 }

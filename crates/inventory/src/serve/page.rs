@@ -1,6 +1,5 @@
 //! The key `serve.page`: the live page of the cluster.
 
-use std::borrow::Cow;
 use std::fmt;
 
 use ipnet::IpNet;
@@ -46,7 +45,8 @@ pub struct PageProxyKeys {
 }
 
 /// `page` as it is written: `true`, `false`, or its keys. None for `false`.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(inline, description = "", schema_with = "schema")]
 pub struct PageForm(pub Option<PageKeys>);
 
 /// The page with its defaults. The password and the proxy's secret are files of their own on the manager.
@@ -84,16 +84,6 @@ impl<'de> Visitor<'de> for PageVisitor {
     }
 }
 
-impl JsonSchema for PageForm {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        "PageForm".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        json_schema!({"anyOf": [{"type": "boolean"}, generator.subschema_for::<PageKeys>()]})
-    }
+fn schema(generator: &mut SchemaGenerator) -> Schema {
+    json_schema!({"anyOf": [{"type": "boolean"}, generator.subschema_for::<PageKeys>()]})
 }
