@@ -7,6 +7,7 @@ use super::characters::{first, named, straight};
 use super::rewrite::Rewrite;
 use super::rewrite::line_at;
 use super::slips::Slip;
+use crate::check::is_word;
 use crate::parse::suggestion;
 use crate::schema;
 
@@ -72,12 +73,9 @@ fn copied(text: &str, line: &Range<usize>) -> Option<Slip> {
 
 /// A line that ends or begins a block of code in Markdown.
 fn fence(text: &str, line: &Range<usize>) -> Option<Slip> {
-    text[line.clone()].trim_start().starts_with("```").then(|| Slip {
-        mark: line.clone(),
-        message: "this line belongs to the text around the YAML".to_owned(),
-        advice: "remove the lines with three backticks",
-        rewrite: Rewrite { span: line.clone(), with: String::new() },
-    })
+    let message = "this line belongs to the text around the YAML";
+    let slip = Slip::replacing(line.clone(), message, "remove the lines with three backticks", String::new());
+    text[line.clone()].trim_start().starts_with("```").then_some(slip)
 }
 
 /// A dash before a name that has keys of its own: `- n1: {address: 192.168.2.1}`.
@@ -101,21 +99,16 @@ fn boolean(text: &str, at: usize) -> Option<Slip> {
     let end = rest.find(|c: char| !(c.is_ascii_alphanumeric() || c == '-')).unwrap_or(rest.len());
     let word = rest[..end].to_ascii_lowercase();
     let (_, meant) = BOOLEANS.iter().find(|(other, _)| *other == word)?;
-    Some(Slip {
-        mark: at..at + end,
-        message: format!("`{}` is not `true` or `false`", &rest[..end]),
-        advice: "write it like this",
-        rewrite: Rewrite { span: at..at + end, with: (*meant).to_owned() },
-    })
+    let message = format!("`{}` is not `true` or `false`", &rest[..end]);
+    Some(Slip::replacing(at..at + end, &message, "write it like this", (*meant).to_owned()))
 }
 
 fn text_for_list(text: &str, rest: Range<usize>) -> Vec<Slip> {
     let written = &text[rest.clone()];
-    let slip = |end: usize| Slip {
-        mark: rest.start..rest.start + end,
-        message: "wrong type: expected a list".to_owned(),
-        advice: "write it in square brackets",
-        rewrite: Rewrite { span: rest.start..rest.start + end, with: format!("[{}]", &written[..end]) },
+    let slip = |end: usize| {
+        let with = format!("[{}]", &written[..end]);
+        let advice = "write it in square brackets";
+        Slip::replacing(rest.start..rest.start + end, "wrong type: expected a list", advice, with)
     };
     ends(written).into_iter().filter(|end| *end > 0).map(slip).collect()
 }
@@ -178,28 +171,23 @@ fn colon_without_space(text: &str, line: &Range<usize>) -> Option<Slip> {
 fn indicator(text: &str, rest: Range<usize>) -> Vec<Slip> {
     let written = &text[rest.clone()];
     let Some(character) = written.chars().next().filter(|c| "*@`%$".contains(*c)) else { return Vec::new() };
-    ends(written)
-        .into_iter()
-        .filter(|end| !is_alias(&written[..*end]))
-        .map(|end| Slip {
-            mark: rest.start..rest.start + end,
-            message: match character {
-                '$' => "in brackets, a value with `{` needs quotes".to_owned(),
-                '`' => "a value that begins with a backtick needs quotes".to_owned(),
-                _ => format!("a value that begins with `{character}` needs quotes"),
-            },
-            advice: "put it in quotes",
-            rewrite: Rewrite { span: rest.start..rest.start + end, with: quoted(&written[..end]) },
-        })
-        .collect()
+    let message = match character {
+        '$' => "in brackets, a value with `{` needs quotes".to_owned(),
+        '`' => "a value that begins with a backtick needs quotes".to_owned(),
+        _ => format!("a value that begins with `{character}` needs quotes"),
+    };
+    let ends = ends(written).into_iter().filter(|end| !is_alias(&written[..*end]));
+    ends.map(|end| needs_quotes(text, rest.start..rest.start + end, &message)).collect()
+}
+
+fn needs_quotes(text: &str, value: Range<usize>, message: &str) -> Slip {
+    Slip::replacing(value.clone(), message, "put it in quotes", quoted(&text[value]))
 }
 
 /// `*name` is more likely an alias whose anchor is missing.
 fn is_alias(value: &str) -> bool {
     let first = value.split([',', ' ']).next().unwrap_or_default();
-    first.strip_prefix('*').is_some_and(|name| {
-        !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_')
-    })
+    first.strip_prefix('*').is_some_and(|name| is_word(name, "-_"))
 }
 
 /// A value in quotes that has the same quotes inside, or backslashes in double quotes.
@@ -222,12 +210,7 @@ fn quotes(text: &str, rest: Range<usize>) -> Vec<Slip> {
             }
             _ => return None,
         };
-        Some(Slip {
-            mark: rest.start..rest.start + end,
-            message: message.to_owned(),
-            advice,
-            rewrite: Rewrite { span: rest.start..rest.start + end, with: quoted(inside) },
-        })
+        Some(Slip::replacing(rest.start..rest.start + end, message, advice, quoted(inside)))
     })
     .collect()
 }
@@ -240,12 +223,9 @@ fn colon_inside(text: &str, rest: Range<usize>) -> Option<Slip> {
     let line = &text[line_at(text, rest.start).start..rest.start + end];
     let is_in_braces =
         line.ends_with('}') && (written.starts_with('{') || line[..line.len() - end].contains('{'));
-    (written[..end].contains(": ") && !is_in_braces).then(|| Slip {
-        mark: rest.start..rest.start + end,
-        message: "a value with a colon and a space needs quotes".to_owned(),
-        advice: "put it in quotes",
-        rewrite: Rewrite { span: rest.start..rest.start + end, with: quoted(&written[..end]) },
-    })
+    let slip =
+        || needs_quotes(text, rest.start..rest.start + end, "a value with a colon and a space needs quotes");
+    (written[..end].contains(": ") && !is_in_braces).then(slip)
 }
 
 /// Where a value may end: before each closing bracket or comma, before a comment, or at the end of the line.
@@ -259,9 +239,5 @@ fn ends(written: &str) -> Vec<usize> {
 
 /// The text in quotes, with as few escapes as possible.
 fn quoted(text: &str) -> String {
-    match (text.contains(['"', '\\']), text.contains('\'')) {
-        (false, _) => format!("\"{text}\""),
-        (true, false) => format!("'{text}'"),
-        (true, true) => format!("'{}'", text.replace('\'', "''")),
-    }
+    if text.contains(['"', '\\']) { format!("'{}'", text.replace('\'', "''")) } else { format!("\"{text}\"") }
 }

@@ -74,17 +74,14 @@ pub(crate) fn lookalikes(text: &str) -> Vec<Diagnostic> {
     for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
         match event {
             Event::Scalar { value, style, .. } => {
-                let (kind, is_key) = walk.scalar(&value);
-                let span = span.start.byte_offset().zip(span.end.byte_offset());
-                let Some((start, raw)) = span.and_then(|(start, end)| Some((start, text.get(start..end)?)))
-                else {
-                    continue;
-                };
-                let written = Written { raw, value: &value, start, style };
+                let (kind, is_key) = walk.next(Some(&value));
+                let Some(span) = span.byte_range() else { continue };
+                let Some(raw) = text.get(span.clone()) else { continue };
+                let written = Written { raw, value: &value, start: span.start, style };
                 problems.extend(problem(text, &written, kind, is_key));
             }
             Event::Alias { .. } => {
-                walk.scalar("");
+                walk.next(Some(""));
             }
             Event::MappingStart { .. } => walk.open(true),
             Event::SequenceStart { .. } => walk.open(false),
@@ -111,32 +108,20 @@ struct Collection {
 }
 
 impl Walk {
-    /// What the next node is, and whether it is a key.
-    fn next(&mut self) -> (Kind, bool) {
-        match self.open.last_mut() {
-            None => (Kind::File, false),
-            Some(list) if !list.is_mapping => (list.kind, false),
-            Some(mapping) => match mapping.value.take() {
-                Some(kind) => (kind, false),
-                None => (mapping.kind, true),
-            },
+    /// What the next node is, and whether it is a key. `text` is None for a collection, which skep later refuses as a key.
+    fn next(&mut self, text: Option<&str>) -> (Kind, bool) {
+        let Some(around) = self.open.last_mut() else { return (Kind::File, false) };
+        if let Some(kind) = around.value.take() {
+            return (kind, false);
         }
-    }
-
-    fn scalar(&mut self, text: &str) -> (Kind, bool) {
-        let (kind, is_key) = self.next();
-        if let Some(mapping) = self.open.last_mut().filter(|_| is_key) {
-            mapping.value = Some(kind.below(text));
+        if around.is_mapping {
+            around.value = Some(text.map_or(around.kind, |key| around.kind.below(key)));
         }
-        (kind, is_key)
+        (around.kind, around.is_mapping)
     }
 
     fn open(&mut self, is_mapping: bool) {
-        let (kind, is_key) = self.next();
-        if let Some(mapping) = self.open.last_mut().filter(|_| is_key) {
-            // A collection as a key. skep refuses it later.
-            mapping.value = Some(kind);
-        }
+        let (kind, _) = self.next(None);
         self.open.push(Collection { is_mapping, kind, value: None });
     }
 }

@@ -30,6 +30,13 @@ pub(super) struct Slip {
     pub(super) rewrite: Rewrite,
 }
 
+impl Slip {
+    /// A mistake whose correction replaces just what is marked.
+    pub(super) fn replacing(mark: Range<usize>, message: &str, advice: &'static str, with: String) -> Self {
+        Self { rewrite: Rewrite { span: mark.clone(), with }, mark, message: message.to_owned(), advice }
+    }
+}
+
 /// The mistake that explains why reading `text` fails at the byte `at`. `failure` tries to read another text, and returns
 /// where that fails.
 pub(crate) fn slip(text: &str, at: usize, failure: &dyn Fn(&str) -> Option<usize>) -> Option<Diagnostic> {
