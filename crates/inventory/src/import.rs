@@ -29,7 +29,6 @@ pub use format::{Format, UnknownFormat};
 
 use self::draft::Draft;
 use self::findings::Findings;
-use self::guess::Guess;
 use super::diagnostic::{Diagnostic, Diagnostics, Severity};
 use super::load::{DEFAULT_PATH, Surroundings, read, read_text};
 use super::model::Role;
@@ -101,8 +100,10 @@ pub fn import_text(
     if let Some(problem) = format::refused(text) {
         return Err(diagnostics(vec![problem]));
     }
-    let (named, guess) = (format, guess::guess(path, text));
-    let format = named.unwrap_or(guess.format);
+    let (format, reason) = match format {
+        Some(named) => (named, "`--format` names it"),
+        None => guess::guess(path, text),
+    };
     let mut findings = Findings::default();
     let made = draft(text, format, &mut findings).and_then(|mut draft| {
         let name = fit::swarm_name(&draft, name, &mut findings);
@@ -113,7 +114,7 @@ pub fn import_text(
         Ok(made) => made,
         Err(problem) => {
             problems.push(problem);
-            return Err(diagnostics(problems).and(vec![taken_for(path, named, guess)]));
+            return Err(diagnostics(problems).and(vec![taken_for(path, format, reason)]));
         }
     };
     let file = path.file_name().unwrap_or_default().to_string_lossy();
@@ -124,9 +125,7 @@ pub fn import_text(
 }
 
 /// Says which format a file without usable hosts was taken for, why, and which other formats there are.
-fn taken_for(path: &Path, named: Option<Format>, guess: Guess) -> Diagnostic {
-    let Guess { format, reason } = guess;
-    let (format, reason) = named.map_or((format, reason), |named| (named, "`--format` names it"));
+fn taken_for(path: &Path, format: Format, reason: &str) -> Diagnostic {
     let others: Vec<_> = Format::NAMES.into_iter().filter(|name| *name != format.name()).collect();
     let message = format!("the file was read as {format}, because {reason}");
     let help = format!("if it has another format, name that with `--format`: {}", others.join(", "));

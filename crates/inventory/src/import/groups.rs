@@ -1,6 +1,6 @@
 //! Ansible's groups, hosts and variables, from both of its formats. Finds the variables that apply to each host.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::rc::Rc;
 
 use super::ranges::MAX_HOSTS;
@@ -29,34 +29,47 @@ type Vars = BTreeMap<String, Var>;
 /// The groups and hosts as written in the file.
 #[derive(Debug, Default)]
 pub(super) struct Groups {
-    hosts: Vec<Host>,
-    groups: Vec<Group>,
-    host_index: HashMap<String, usize>,
-    group_index: HashMap<String, usize>,
+    hosts: Table,
+    groups: Table,
 }
 
+/// The hosts or the groups, in the order of the file.
+#[derive(Debug, Default)]
+struct Table {
+    entries: Vec<Entry>,
+    indices: HashMap<String, usize>,
+}
+
+/// A host or a group.
 #[derive(Debug)]
-struct Host {
+struct Entry {
     name: Word,
     vars: Vars,
     /// Indices of the groups that name it.
-    groups: Vec<usize>,
+    parents: BTreeSet<usize>,
 }
 
-#[derive(Debug)]
-struct Group {
-    name: Word,
-    vars: Vars,
-    /// Indices of the groups it is a child of.
-    parents: Vec<usize>,
+impl Table {
+    /// The index of the entry with this name. Adds it if it is new, unless the table has `most` entries.
+    fn add(&mut self, name: &Word, most: usize, what: &str) -> Result<usize, Diagnostic> {
+        if let Some(index) = self.indices.get(&name.value) {
+            return Ok(*index);
+        }
+        if self.entries.len() >= most {
+            return Err(Diagnostic::error(name, format!("there are more than {most} {what}"), ""));
+        }
+        self.indices.insert(name.value.clone(), self.entries.len());
+        self.entries.push(Entry { name: name.clone(), vars: Vars::new(), parents: BTreeSet::new() });
+        Ok(self.entries.len() - 1)
+    }
 }
 
 /// A host with all groups that it belongs to.
 #[derive(Debug, Clone)]
 pub(super) struct ResolvedHost<'a> {
-    host: &'a Host,
+    host: &'a Entry,
     /// Its groups and their parents, the most general first.
-    groups: Vec<&'a Group>,
+    groups: Vec<&'a Entry>,
 }
 
 impl ResolvedHost<'_> {
@@ -80,104 +93,81 @@ impl ResolvedHost<'_> {
 impl Groups {
     /// The group with this name. Adds it if it is new.
     pub(super) fn group(&mut self, name: &Word) -> Result<usize, Diagnostic> {
-        if let Some(index) = self.group_index.get(&name.value) {
-            return Ok(*index);
-        }
-        if self.groups.len() >= MAX_GROUPS {
-            let message = format!("there are more than {MAX_GROUPS} groups");
-            return Err(Diagnostic::error(&name.span, message, ""));
-        }
-        self.group_index.insert(name.value.clone(), self.groups.len());
-        self.groups.push(Group { name: name.clone(), vars: Vars::new(), parents: Vec::new() });
-        Ok(self.groups.len() - 1)
+        self.groups.add(name, MAX_GROUPS, "groups")
     }
 
     /// The host with this name. Adds it if it is new, and adds it to the group.
     pub(super) fn host(&mut self, name: &Word, group: usize) -> Result<usize, Diagnostic> {
-        let index = match self.host_index.get(&name.value) {
-            Some(index) => *index,
-            None if self.hosts.len() >= MAX_HOSTS => {
-                let message = format!("there are more than {MAX_HOSTS} hosts");
-                return Err(Diagnostic::error(&name.span, message, ""));
-            }
-            None => {
-                self.host_index.insert(name.value.clone(), self.hosts.len());
-                self.hosts.push(Host { name: name.clone(), vars: Vars::new(), groups: Vec::new() });
-                self.hosts.len() - 1
-            }
-        };
-        let groups = &mut self.hosts[index].groups;
-        if !groups.contains(&group) {
-            groups.push(group);
-        }
+        let index = self.hosts.add(name, MAX_HOSTS, "hosts")?;
+        self.hosts.entries[index].parents.insert(group);
         Ok(index)
     }
 
     /// Sets a variable of a host. The last value wins.
     pub(super) fn host_var(&mut self, host: usize, var: Var) {
-        self.hosts[host].vars.insert(var.name.value.clone(), var);
+        self.hosts.entries[host].vars.insert(var.name.value.clone(), var);
     }
 
     /// Sets a variable of a group. The last value wins.
     pub(super) fn group_var(&mut self, group: usize, var: Var) {
-        self.groups[group].vars.insert(var.name.value.clone(), var);
+        self.groups.entries[group].vars.insert(var.name.value.clone(), var);
     }
 
     /// Makes one group the child of another.
     pub(super) fn child(&mut self, parent: usize, child: usize) {
-        let parents = &mut self.groups[child].parents;
-        if !parents.contains(&parent) {
-            parents.push(parent);
-        }
+        self.groups.entries[child].parents.insert(parent);
     }
 
     /// The hosts in the order of the file, each with its groups. `all` comes first, then the other groups by depth,
     /// `ansible_group_priority` and name. Later groups override earlier ones, and the host overrides all.
     pub(super) fn resolve(&self) -> Result<Vec<ResolvedHost<'_>>, Diagnostic> {
         let depths = self.depths()?;
-        let mut order: Vec<usize> = (0..self.groups.len()).collect();
+        let mut order: Vec<usize> = (0..self.groups.entries.len()).collect();
         order.sort_by_key(|index| {
-            let group = &self.groups[*index];
+            let group = &self.groups.entries[*index];
             (group.name.value != ALL, depths[*index], group.priority(), &group.name.value)
         });
-        Ok(self.hosts.iter().map(|host| self.resolved(host, &order)).collect())
+        Ok(self.hosts.entries.iter().map(|host| self.resolved(host, &order)).collect())
     }
 
-    fn resolved<'a>(&'a self, host: &'a Host, order: &[usize]) -> ResolvedHost<'a> {
+    fn resolved<'a>(&'a self, host: &'a Entry, order: &[usize]) -> ResolvedHost<'a> {
         let mut of = HashSet::new();
-        let mut open = host.groups.clone();
-        open.extend(self.group_index.get(ALL));
+        let mut open = Vec::from_iter(host.parents.iter().copied());
+        open.extend(self.groups.indices.get(ALL));
         while let Some(index) = open.pop() {
             if of.insert(index) {
-                open.extend(&self.groups[index].parents);
+                open.extend(&self.groups.entries[index].parents);
             }
         }
-        let groups =
-            order.iter().filter(|index| of.contains(index)).map(|index| &self.groups[*index]).collect();
+        let groups = order
+            .iter()
+            .filter(|index| of.contains(index))
+            .map(|index| &self.groups.entries[*index])
+            .collect();
         ResolvedHost { host, groups }
     }
 
     /// All variables of all groups and hosts.
     pub(super) fn vars(&self) -> impl Iterator<Item = &Var> {
-        let of_groups = self.groups.iter().flat_map(|group| group.vars.values());
-        of_groups.chain(self.hosts.iter().flat_map(|host| host.vars.values()))
+        let of_groups = self.groups.entries.iter().flat_map(|group| group.vars.values());
+        of_groups.chain(self.hosts.entries.iter().flat_map(|host| host.vars.values()))
     }
 
     /// The names of all groups.
     pub(super) fn names(&self) -> impl Iterator<Item = &Word> {
-        self.groups.iter().map(|group| &group.name)
+        self.groups.entries.iter().map(|group| &group.name)
     }
 
     /// The greatest depth of each group below `all`. Fails if a group contains itself.
     fn depths(&self) -> Result<Vec<usize>, Diagnostic> {
-        let mut depths = vec![1; self.groups.len()];
+        let mut depths = vec![1; self.groups.entries.len()];
         // Every group is below `all`, whether the file says so or not.
-        self.group_index.get(ALL).into_iter().for_each(|all| depths[*all] = 0);
-        let mut children = vec![Vec::new(); self.groups.len()];
-        for (child, group) in self.groups.iter().enumerate() {
+        self.groups.indices.get(ALL).into_iter().for_each(|all| depths[*all] = 0);
+        let mut children = vec![Vec::new(); self.groups.entries.len()];
+        for (child, group) in self.groups.entries.iter().enumerate() {
             group.parents.iter().for_each(|parent| children[*parent].push(child));
         }
-        let mut waiting: Vec<usize> = self.groups.iter().map(|group| group.parents.len()).collect();
+        let mut waiting: Vec<usize> = self.groups.entries.iter().map(|group| group.parents.len()).collect();
         let mut ready: Vec<usize> = (0..waiting.len()).filter(|index| waiting[*index] == 0).collect();
         while let Some(parent) = ready.pop() {
             for child in &children[parent] {
@@ -191,7 +181,7 @@ impl Groups {
         match waiting.iter().position(|left| *left > 0) {
             None => Ok(depths),
             Some(index) => {
-                let name = &self.groups[index].name;
+                let name = &self.groups.entries[index].name;
                 let message = format!("the group `{}` contains itself, through its children", name.shown());
                 Err(Diagnostic::error(&name.span, message, "remove one of its `children`"))
             }
@@ -199,7 +189,7 @@ impl Groups {
     }
 }
 
-impl Group {
+impl Entry {
     fn priority(&self) -> i64 {
         let set = self.vars.get("ansible_group_priority");
         set.and_then(|var| var.value.word()?.value.parse().ok()).unwrap_or(1)

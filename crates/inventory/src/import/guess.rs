@@ -5,22 +5,16 @@ use std::path::Path;
 use super::Format;
 use crate::yaml::{Dialect, Pair, Yaml, documents};
 
-/// The format that a file most likely has.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Guess {
-    pub(super) format: Format,
-    /// What in the file suggests it, as the end of a sentence.
-    pub(super) reason: &'static str,
-}
+/// The format that a file most likely has, and what in the file suggests it, as the end of a sentence.
+pub(super) type Guess = (Format, &'static str);
 
 /// Guesses the format from the text, or from the file's name if the text does not show it.
 pub(super) fn guess(path: &Path, text: &str) -> Guess {
     let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
-    let (format, reason) = of_cluster(text)
+    of_cluster(text)
         .or_else(|| of_first_line(content(text).next()?))
         .or_else(|| of_name(extension))
-        .unwrap_or((Format::AnsibleIni, "nothing in it suggests another format"));
-    Guess { format, reason }
+        .unwrap_or((Format::AnsibleIni, "nothing in it suggests another format"))
 }
 
 /// The lines that are neither empty nor comments.
@@ -28,9 +22,7 @@ pub(super) fn content(text: &str) -> impl Iterator<Item = &str> {
     text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', ';']))
 }
 
-type Sign = (Format, &'static str);
-
-fn of_cluster(text: &str) -> Option<Sign> {
+fn of_cluster(text: &str) -> Option<Guess> {
     let names = |tool: &str| {
         let mut versions = text.lines().filter_map(|line| line.strip_prefix("apiVersion:"));
         versions.any(|version| version.contains(tool))
@@ -46,7 +38,7 @@ fn of_cluster(text: &str) -> Option<Sign> {
 }
 
 /// What the first line with content shows. Lines of both formats can consist of one word: then, it shows nothing.
-fn of_first_line(line: &str) -> Option<Sign> {
+fn of_first_line(line: &str) -> Option<Guess> {
     // In YAML, a colon ends the key. In INI, a colon can only be in a host's name, or in the value of a variable.
     let name = line.split('=').next().unwrap_or_default().trim_end();
     let is_yaml = ["---", "%YAML", "{", "- "].iter().any(|start| line.starts_with(start))
@@ -69,7 +61,7 @@ fn is_header(line: &str) -> bool {
     inside.is_some_and(|name| !name.is_empty() && !name.contains([',', '"', '\'', '{', ' ']))
 }
 
-fn of_name(extension: &str) -> Option<Sign> {
+fn of_name(extension: &str) -> Option<Guess> {
     match extension {
         "yml" | "yaml" | "json" => Some((Format::AnsibleYaml, "its name ends like that of a YAML file")),
         "ini" | "cfg" => Some((Format::AnsibleIni, "its name ends like that of an INI file")),
@@ -132,7 +124,7 @@ mod tests {
             ("x.yaml", "kind: Cluster\nspec:\n  hosts: []\n", Format::K0sctl),
             ("", "", Format::AnsibleIni),
         ] {
-            assert_eq!(guess(Path::new(path), text).format, format, "{path} {text}");
+            assert_eq!(guess(Path::new(path), text).0, format, "{path} {text}");
         }
     }
 
