@@ -175,6 +175,11 @@ impl Yaml {
         Self::new(Value::Map(joined(entries, |entry| Some(entry.key.clone()), |old, new| *old = new)), at)
     }
 
+    /// The scalar as it is written, if this is one.
+    pub fn as_str(&self) -> Option<&str> {
+        if let Value::Text(text) | Value::Plain(text) = &self.value { Some(text) } else { None }
+    }
+
     /// The mapping, if this is one.
     pub fn as_map(&self) -> Option<&[Pair]> {
         match &self.value {

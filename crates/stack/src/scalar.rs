@@ -18,12 +18,9 @@ pub(super) fn is_rewritten(node: &Yaml) -> bool {
 
 /// The value as a boolean. Text counts as well, because the values of variables are text.
 pub(super) fn boolean(node: &Yaml) -> Option<bool> {
-    match &node.value {
-        Value::Plain(text) | Value::Text(text) => match text.trim().to_ascii_lowercase().as_str() {
-            "true" | "yes" | "y" | "on" | "1" => Some(true),
-            "false" | "no" | "n" | "off" | "0" => Some(false),
-            _ => None,
-        },
+    match node.as_str()?.trim().to_ascii_lowercase().as_str() {
+        "true" | "yes" | "y" | "on" | "1" => Some(true),
+        "false" | "no" | "n" | "off" | "0" => Some(false),
         _ => None,
     }
 }
@@ -39,10 +36,7 @@ pub(super) fn integer(node: &Yaml) -> Option<i64> {
 
 /// The value as a number with or without a fraction.
 pub(super) fn number(node: &Yaml) -> Option<f64> {
-    match &node.value {
-        Value::Plain(text) | Value::Text(text) => text.trim().parse().ok(),
-        _ => None,
-    }
+    node.as_str()?.trim().parse().ok()
 }
 
 /// The value as the mode of a file. `0440`, `0o440` and `"440"` are octal. 288 is the same mode in decimal.

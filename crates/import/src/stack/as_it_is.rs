@@ -16,7 +16,7 @@ use super::container::{Inspected, SHARED_MEMORY};
 use super::fields::Gap;
 use super::losses::files_in_container;
 use super::obstacles::{different_replicas, no_way_back};
-use super::own_files::{NODE_FILE, Origin, word};
+use super::own_files::{NODE_FILE, Origin};
 use super::project::{Project, plain_name};
 use super::project_networks::BRIDGE;
 use super::secrets::has_secret;
@@ -223,7 +223,7 @@ impl Project<'_> {
 /// The image that Compose has built, a profile that was chosen, and the binds that start from `~` or from a variable.
 fn from_the_shell(written: &Yaml, container: Inspected<'_>, origin: &Origin) -> Part {
     let real_bind = |mount: &Yaml| {
-        let part = |key: &str| mount.get(key).and_then(word);
+        let part = |key: &str| mount.get(key).and_then(Yaml::as_str);
         let target = part("target")?;
         let is_it = |real: &&Value| {
             real["Type"] == "bind" && Path::new(text(&real["Destination"])) == Path::new(target)

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use skep_agent::project::compose_file::PRIVATE;
 use skep_base::words::list;
 use skep_docker::{Spec, SwarmSnapshot, text};
-use skep_inventory::yaml::{self, Yaml};
+use skep_inventory::yaml::Yaml;
 use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
 use skep_stack::image::Image;
@@ -115,7 +115,8 @@ impl Project<'_> {
         let (mut whole, mut added) = (Writer::new(stack, &swarm), Writer::new(stack, &swarm));
         let key_of = |name: &str| {
             let mut declared = own.get("networks").into_iter().flat_map(Yaml::entries);
-            let named = declared.find(|it| it.value.get("name").and_then(word).unwrap_or(&it.key) == name);
+            let named =
+                declared.find(|it| it.value.get("name").and_then(Yaml::as_str).unwrap_or(&it.key) == name);
             named.map_or_else(|| self.network_key(name), |it| it.key.clone())
         };
         let mut services = Vec::new();
@@ -128,7 +129,7 @@ impl Project<'_> {
             let all = whole.of_container(key, &spec);
             let has_image = written
                 .get("image")
-                .and_then(word)
+                .and_then(Yaml::as_str)
                 .is_some_and(|it| is_same_image(it, Spec::of(&spec).image()));
             // Under another name, the files mean other volumes.
             let is_renamed = |mount: &Value| stack != self.name && mount["Type"] == "volume";
@@ -225,7 +226,7 @@ impl Imported {
                 .get("configs")
                 .into_iter()
                 .flat_map(Yaml::entries)
-                .filter_map(|it| word(it.value.get("file")?));
+                .filter_map(|it| it.value.get("file")?.as_str());
             let is_plain_config =
                 configs.any(|file| file.trim_start_matches("./") == path) && !has_secret(&text);
             let is_private = !(is_compose || is_plain_config) || secrets.are_in(&text);
@@ -247,10 +248,6 @@ fn meant_otherwise(container: Inspected<'_>) -> Vec<&'static str> {
 fn without_reserved_memory(service: &Yaml) -> Option<Part> {
     service.get("deploy")?.get("resources")?.get("reservations")?.get("memory")?;
     Some(Part::map([("reservations", Part::map([("memory", Part::Absent.overriding())]))]))
-}
-
-pub(super) fn word(node: &Yaml) -> Option<&str> {
-    if let yaml::Value::Text(text) | yaml::Value::Plain(text) = &node.value { Some(text) } else { None }
 }
 
 fn is_same_image(one: &str, other: &str) -> bool {
@@ -278,7 +275,7 @@ fn is_config(service: &Yaml, target: &Path) -> bool {
     [("configs", "/"), ("secrets", "/run/secrets")].into_iter().any(|(key, folder)| {
         let named = service.get(key).into_iter().flat_map(Yaml::items);
         named
-            .filter_map(|it| word(it.get("target").or(it.get("source"))?))
+            .filter_map(|it| it.get("target").or(it.get("source"))?.as_str())
             .any(|own| Path::new(folder).join(own) == target)
     })
 }
@@ -287,7 +284,7 @@ fn is_config(service: &Yaml, target: &Path) -> bool {
 fn has_mount(service: &Yaml, mount: &Value) -> bool {
     let target = path(&mount["Target"]);
     let is_it = |own: &Yaml| {
-        let part = |key: &str| own.get(key).and_then(word);
+        let part = |key: &str| own.get(key).and_then(Yaml::as_str);
         part("target").is_some_and(|own| Path::new(own) == target)
             && match part("type") {
                 Some("bind") => part("source").is_some_and(|own| Path::new(own) == path(&mount["Source"])),

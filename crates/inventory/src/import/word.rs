@@ -1,7 +1,7 @@
 //! Text with its place in the imported file.
 
 use crate::Spot;
-use crate::yaml::{Mark, Pair, Value, Yaml};
+use crate::yaml::{Mark, Pair, Yaml};
 
 /// Text with its place in the imported file.
 pub(super) type Word = Spot<String>;
@@ -23,8 +23,8 @@ impl Pair {
 impl Yaml {
     /// The scalar. None if it is encrypted by ansible-vault, or if the value is not a scalar.
     pub(super) fn word(&self) -> Option<Word> {
-        let (Value::Plain(text) | Value::Text(text)) = &self.value else { return None };
-        (!self.is_vault()).then(|| Word::new(text.clone(), self.place.span.clone()))
+        let text = self.as_str()?;
+        (!self.is_vault()).then(|| Word::new(text.to_owned(), self.place.span.clone()))
     }
 
     /// The scalar of a key.
@@ -34,8 +34,7 @@ impl Yaml {
 
     /// Whether it is encrypted by ansible-vault.
     pub(super) fn is_vault(&self) -> bool {
-        self.mark == Some(Mark::Vault)
-            || matches!(&self.value, Value::Plain(text) | Value::Text(text) if text.starts_with("$ANSIBLE_VAULT"))
+        self.mark == Some(Mark::Vault) || self.as_str().is_some_and(|text| text.starts_with("$ANSIBLE_VAULT"))
     }
 
     /// The first character, to point at.

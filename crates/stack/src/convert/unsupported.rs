@@ -1,6 +1,6 @@
 //! Reports the keys of a compose file that have no effect in a swarm.
 
-use skep_inventory::yaml::{Value, Yaml};
+use skep_inventory::yaml::Yaml;
 use skep_inventory::{Diagnostic, Severity};
 
 use super::read::Section;
@@ -129,8 +129,7 @@ pub(super) fn check(service: Section<'_>) {
 
 /// Whether a value asks for nothing, such as `privileged: false` or an empty list.
 fn asks_for_nothing(node: &Yaml) -> bool {
-    node.is_empty()
-        || matches!(&node.value, Value::Plain(text) | Value::Text(text) if text == "false" || text.is_empty())
+    node.is_empty() || matches!(node.as_str(), Some("false" | ""))
 }
 
 #[cfg(test)]
