@@ -138,6 +138,11 @@ impl Part {
     }
 }
 
+/// The names to try until one is free: `web`, `web-2`, `web-3`.
+pub(crate) fn numbered(first: &str, sign: char) -> impl Iterator<Item = String> {
+    std::iter::once(first.to_owned()).chain((2..).map(move |number| format!("{first}{sign}{number}")))
+}
+
 /// The text, with quotes unless every reader takes it for this text.
 pub(crate) fn scalar(text: &str) -> String {
     let is_plain = text

@@ -10,21 +10,12 @@ use crate::stack::Imported;
 
 /// The entry of `stacks` for the files in a folder, whose path is relative to the inventory's folder.
 pub fn stack_entry(name: &str, folder: &Path, imported: &Imported) -> String {
-    let paths = |files: &[String]| {
-        Part::list(files.iter().map(|file| Part::Template(folder.join(file).to_string_lossy().into_owned())))
-    };
+    let paths = |files: &[String]| Part::list(files.iter().map(|file| path(folder.join(file))));
     let entry = Part::map([
         ("files", paths(&imported.compose_files)),
         ("env_files", paths(&imported.env_files)),
         ("compose_on", imported.compose_on.as_ref().map(|node| Part::text(&node.0)).unwrap_or_default()),
-        (
-            "folder",
-            imported
-                .folder
-                .as_ref()
-                .map(|path| Part::Template(path.display().to_string()))
-                .unwrap_or_default(),
-        ),
+        ("folder", imported.folder.as_ref().map(path).unwrap_or_default()),
         ("needs", Part::list(imported.needs.iter().map(|stack| Part::text(stack)))),
     ]);
     format!("{}: {}", scalar(name), entry.line())
@@ -32,13 +23,13 @@ pub fn stack_entry(name: &str, folder: &Path, imported: &Imported) -> String {
 
 /// The entry of `stacks` for the user's own files.
 pub fn entry_of_files(name: &str, files: &[PathBuf], env_files: &[PathBuf]) -> String {
-    let paths =
-        |files: &[PathBuf]| Part::list(files.iter().map(|file| Part::Template(file.display().to_string())));
-    format!(
-        "{}: {}",
-        scalar(name),
-        Part::map([("files", paths(files)), ("env_files", paths(env_files))]).line()
-    )
+    let paths = |files: &[PathBuf]| Part::list(files.iter().map(path));
+    let entry = Part::map([("files", paths(files)), ("env_files", paths(env_files))]);
+    format!("{}: {}", scalar(name), entry.line())
+}
+
+fn path(path: impl AsRef<Path>) -> Part {
+    Part::Template(path.as_ref().display().to_string())
 }
 
 /// The text with one more stack. None unless it then means the old inventory and that stack, and nothing else.

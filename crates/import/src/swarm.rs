@@ -16,7 +16,7 @@ use skep_plan::checks::member_settings::MemberSettings;
 use skep_plan::cluster::{Finding, Host, REVISIONS_LABEL, SWARM_LABEL};
 use skep_stack::plan::advice;
 
-use crate::document::Part;
+use crate::document::{Part, numbered};
 
 /// A machine of the inventory.
 #[derive(Debug, Clone)]
@@ -57,11 +57,8 @@ pub fn members(records: &[SwarmNode], typed: &HostArg, own_id: &str) -> Vec<Memb
     let mut members: Vec<Member> = Vec::new();
     for record in records {
         let first = node_name(record.labels.get(NODE_LABEL).unwrap_or(&record.hostname));
-        let mut names = [first.clone()]
-            .into_iter()
-            .chain((2..).map(|number| format!("{first}-{number}").as_str().into()));
-        let name =
-            names.find(|name| members.iter().all(|other| other.name != *name)).unwrap_or(first.clone());
+        let is_free = |name: &String| members.iter().all(|other| other.name.0 != *name);
+        let name = NodeName(numbered(&first.0, '-').find(is_free).unwrap_or_default());
         let host = if record.id == own_id { &typed.host } else { &record.addr };
         members.push(Member {
             name,
@@ -137,33 +134,26 @@ pub fn inventory(
 #[derive(Clone)]
 struct Draft {
     name: String,
-    sections: Vec<(&'static str, Vec<(String, Part)>)>,
+    sections: [(&'static str, Part); 5],
     left_out: Vec<Finding>,
 }
 
 impl Draft {
     fn of(name: &str, members: &[Member]) -> Self {
-        let user = members
-            .first()
-            .and_then(|it| it.login.user.as_deref())
-            .map(|user| ("user".to_owned(), raw(user)));
-        let mut sections =
-            ["defaults", "nodes", "swarm", "engine", "shares"].map(|key| (key, Vec::new())).to_vec();
-        sections[0].1.extend(user);
-        Self { name: name.to_owned(), sections, left_out: Vec::new() }
+        let sections = ["defaults", "nodes", "swarm", "engine", "shares"].map(|key| (key, Part::Absent));
+        let mut draft = Self { name: name.to_owned(), sections, left_out: Vec::new() };
+        let user = members.first().and_then(|it| it.login.user.as_deref());
+        draft.set("defaults", "user", user.map(raw).unwrap_or_default());
+        draft
     }
 
     fn text(&self) -> String {
-        let sections = self.sections.iter().map(|(key, entries)| (*key, Part::map(entries.clone())));
-        format!("{}\n{}", scaffold::header(&self.name), Part::map(sections).to_yaml())
+        format!("{}\n{}", scaffold::header(&self.name), Part::map(self.sections.clone()).to_yaml())
     }
 
     fn set(&mut self, section: &str, key: &str, value: Part) {
-        for (_, entries) in self.sections.iter_mut().filter(|(own, _)| *own == section) {
-            match entries.iter_mut().find(|(own, _)| own == key) {
-                Some((_, old)) => *old = value.clone(),
-                None => entries.push((key.to_owned(), value.clone())),
-            }
+        if let Some((_, keys)) = self.sections.iter_mut().find(|(own, _)| *own == section) {
+            *keys = std::mem::take(keys).updated([(key, value)]);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::document::Part;
+use crate::document::{Part, numbered};
 
 /// A section at the top of the compose file.
 pub(super) struct Section {
@@ -24,10 +24,7 @@ impl Section {
 
     /// The same under a key that is made of `hint`.
     pub(super) fn external_as(&mut self, hint: &str, name: &str) -> String {
-        self.declare(hint, |key| {
-            let name = if key == name { Part::Absent } else { Part::text(name) };
-            Part::map([("external", Part::plain(true)), ("name", name)])
-        })
+        self.declare(hint, |key| external(key, name))
     }
 
     /// Declares an object that the stack creates. `settings` gets its key, which is also returned.
@@ -45,14 +42,11 @@ impl Section {
         let rest: String = name.strip_prefix(&self.start).unwrap_or(name).chars().map(safe).collect();
         let is_fit = rest.starts_with(|c: char| c.is_ascii_alphanumeric()) && !rest.starts_with("x-");
         let first = if is_fit { rest } else { format!("_{rest}") };
-        let mut key = first.clone();
-        for number in 2.. {
-            match self.entries.iter().find(|(other, _)| other.eq_ignore_ascii_case(&key)) {
-                Some((other, declared)) if *other != key || *declared != declaration(&key) => {}
-                _ => break,
-            }
-            key = format!("{first}-{number}");
-        }
+        let is_free = |key: &String| {
+            let taken = self.entries.iter().find(|(other, _)| other.eq_ignore_ascii_case(key));
+            taken.is_none_or(|(other, declared)| other == key && *declared == declaration(key))
+        };
+        let key = numbered(&first, '-').find(is_free).unwrap_or_default();
         self.entries.insert(key.clone(), declaration(&key));
         key
     }
@@ -66,4 +60,10 @@ impl Section {
     pub(super) fn written(self) -> Part {
         Part::map(self.entries)
     }
+}
+
+/// The declaration of an object that the stack does not create.
+pub(super) fn external(key: &str, name: &str) -> Part {
+    let name = if key == name { Part::Absent } else { Part::text(name) };
+    Part::map([("external", Part::plain(true)), ("name", name)])
 }

@@ -1,5 +1,7 @@
 //! Writes how a service is connected to networks, and declares them.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 use skep_docker::{Labelled, Network, text};
 
@@ -21,14 +23,7 @@ impl Writer<'_> {
             let options = self.variables.mapping(service, &one["DriverOpts"]);
             (self.network(text(&one["Target"])), Part::map([("aliases", aliases), ("driver_opts", options)]))
         };
-        let all: std::collections::BTreeMap<_, _> = items(list).map(attachment).collect();
-        if all.values().any(Part::is_present) {
-            Part::map(all.into_iter().map(|(key, settings)| (key, settings.or_null())))
-        } else if all.keys().eq([DEFAULT]) {
-            Part::Absent
-        } else {
-            Part::list(all.keys().map(|key| Part::text(key)))
-        }
+        written(items(list).map(attachment).collect())
     }
 
     /// Declares a network, and returns its key.
@@ -48,6 +43,17 @@ impl Writer<'_> {
             ("labels", self.variables.mapping(owner, &network["Labels"])),
         ];
         self.networks.own(name, |_| settings.clone())
+    }
+}
+
+/// The key `networks` of a service in its shortest form, from the settings of each network.
+pub(super) fn written(all: BTreeMap<String, Part>) -> Part {
+    if all.values().any(Part::is_present) {
+        Part::map(all.into_iter().map(|(key, settings)| (key, settings.or_null())))
+    } else if all.keys().eq([DEFAULT]) {
+        Part::Absent
+    } else {
+        Part::list(all.keys().map(|key| Part::text(key)))
     }
 }
 

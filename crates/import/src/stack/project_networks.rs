@@ -6,9 +6,10 @@ use serde_json::Value;
 use skep_docker::{COMPOSE_PROJECT, Labels, text};
 
 use super::container::Inspected;
-use super::networks::DEFAULT;
+use super::keys::external;
+use super::networks::{DEFAULT, written};
 use super::project::{Project, plain_name};
-use super::values::{unless, words};
+use super::values::{entries, unless, words};
 use crate::document::Part;
 
 /// The network of containers that name none. It has no names.
@@ -22,8 +23,7 @@ type KeyOf<'k> = &'k dyn Fn(&str) -> String;
 
 impl<'a> Inspected<'a> {
     pub(super) fn networks(self) -> impl Iterator<Item = (&'a str, &'a Value)> {
-        let all = self.container["NetworkSettings"]["Networks"].as_object().into_iter().flatten();
-        all.map(|(name, endpoint)| (name.as_str(), endpoint))
+        entries(&self.container["NetworkSettings"]["Networks"])
     }
 }
 
@@ -51,14 +51,9 @@ impl<'a> Project<'a> {
     pub(super) fn attachments(&self, service: &str, key_of: KeyOf<'_>) -> Part {
         let one = |(network, _): (&str, _)| {
             let aliases = Part::list(self.aliases(service, network).iter().map(|name| Part::text(name)));
-            (key_of(network), Part::map([("aliases", aliases)]).or_null())
+            (key_of(network), Part::map([("aliases", aliases)]))
         };
-        let all = BTreeMap::from_iter(self.services[service][0].networks().map(one));
-        match all.values().all(|settings| *settings == Part::Null) {
-            true if all.keys().eq([DEFAULT]) => Part::Absent,
-            true => Part::list(all.keys().map(|key| Part::text(key))),
-            false => Part::map(all),
-        }
+        written(self.services[service][0].networks().map(one).collect())
     }
 
     /// The names of a service's containers in a network, besides that of the service.
@@ -102,17 +97,12 @@ impl<'a> Project<'a> {
         let names = self.each().flat_map(|(_, first)| first.networks()).map(|(name, _)| name);
         let declaration = |name: &str| {
             let key = key_of(name);
-            let settings = match self.is_usable(name) {
-                true => [
-                    ("external", Part::plain(true)),
-                    ("name", if key == name { Part::Absent } else { Part::text(name) }),
-                ],
-                false => [
-                    ("name", Part::text(&overlay_name(stack, &key))),
-                    ("internal", unless(&self.network(name)["Internal"], false)),
-                ],
-            };
-            (key, Part::map(settings))
+            if self.is_usable(name) {
+                return (key.clone(), external(&key, name));
+            }
+            let name_of_overlay = Part::text(&overlay_name(stack, &key));
+            let internal = unless(&self.network(name)["Internal"], false);
+            (key, Part::map([("name", name_of_overlay), ("internal", internal)]))
         };
         names.filter(|name| *name != BRIDGE).map(declaration).collect()
     }

@@ -7,7 +7,7 @@ use skep_docker::{IMAGE, NAMESPACE};
 
 use super::secrets::{is_secret_value, secret_arguments};
 use super::values::{pairs, words};
-use crate::document::Part;
+use crate::document::{Part, numbered};
 
 /// The file with the variables. Compose reads it by itself.
 pub(super) const FILE: &str = ".env";
@@ -44,13 +44,9 @@ impl Variables {
         let letter = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' };
         let start = if owner.starts_with(|c: char| c.is_ascii_digit()) { "_" } else { "" };
         let first: String = format!("{start}{owner}_{name}").chars().map(letter).collect();
-        let mut variable = first.clone();
-        for number in 2.. {
-            if self.0.entry(variable.clone()).or_insert_with(|| value.to_owned()) == value {
-                break;
-            }
-            variable = format!("{first}_{number}");
-        }
+        let is_free = |variable: &String| self.0.get(variable).is_none_or(|own| own == value);
+        let variable = numbered(&first, '_').find(is_free).unwrap_or_default();
+        self.0.insert(variable.clone(), value.to_owned());
         // Without the file, a deployment must fail and not send an empty password.
         Part::Template(format!("${{{variable}:?see {FILE}}}"))
     }

@@ -14,7 +14,7 @@ use skep_inventory::sharing::NFS_VERSION;
 use skep_plan::cluster::Host;
 
 use super::{Draft, Member, STAYS, node_name, raw};
-use crate::document::Part;
+use crate::document::{Part, numbered};
 
 /// Options that skep sets by itself, or that are the default.
 const USUAL: [&str; 7] = ["_netdev", "nofail", "noatime", "defaults", "auto", "rw", "hard"];
@@ -150,13 +150,8 @@ impl Draft {
         let first = node_name(&path.file_name().map_or("root".into(), |name| name.to_string_lossy()))
             .0
             .replace('.', "-");
-        let is_free =
-            |key: &String| self.sections.iter().flat_map(|(_, keys)| keys).all(|(own, _)| own != key);
-        [first.clone()]
-            .into_iter()
-            .chain((2..).map(|number| format!("{first}-{number}")))
-            .find(is_free)
-            .unwrap_or_default()
+        let is_free = |key: &String| self.sections.iter().all(|(_, keys)| !keys.get(key).is_present());
+        numbered(&first, '-').find(is_free).unwrap_or_default()
     }
 }
 
