@@ -16,7 +16,7 @@ use skep_inventory::{Diagnostic, Location};
 
 use super::convert::{Content, Stack};
 use super::env_file::Variables;
-use super::source::{Source, Sources};
+use super::source::Sources;
 use super::{long_form, merge, scalar, variables};
 
 /// The largest file, in bytes. The largest real ones have a tenth of this.
@@ -222,10 +222,8 @@ impl Loader {
             (_, Ok(Err(error))) => (format!("{shown} {error}"), "save it as UTF-8 in your editor".to_owned()),
             (_, Ok(Ok(text))) => return Some(text),
         };
-        let place = named.cloned().unwrap_or_else(|| {
-            let source = Source { path: path.to_owned(), text: String::new(), folder: PathBuf::new() };
-            Location { file: self.sources.add(source), span: 0..0 }
-        });
+        let whole_file = || Location { file: self.sources.add(path, "", Path::new("")), span: 0..0 };
+        let place = named.cloned().unwrap_or_else(whole_file);
         self.problems.push(Diagnostic::error(&place, message, help));
         None
     }
@@ -237,11 +235,7 @@ impl Loader {
 
     /// The documents of a text, without variables and short forms.
     fn parse(&mut self, text: &str, path: &Path, folder: &Path) -> Vec<Yaml> {
-        let file = self.sources.add(Source {
-            path: path.to_owned(),
-            text: text.to_owned(),
-            folder: folder.to_owned(),
-        });
+        let file = self.sources.add(path, text, folder);
         let mut documents = yaml::documents(text, Dialect::Compose(file))
             .map_err(|problem| self.problems.push(problem))
             .unwrap_or_default();

@@ -29,32 +29,22 @@ pub(super) fn read(text: &str) -> Option<Short> {
     if !["tcp", "udp", "sctp"].contains(&protocol.as_str()) {
         return None;
     }
-    let (rest, target) = text.rsplit_once(':').map_or((None, text), |(rest, target)| (Some(rest), target));
-    let (address, published) = match rest {
-        None => (None, None),
-        Some(rest) => match rest.rsplit_once(':') {
-            // `[::1]:80:80`
-            Some((address, published)) if !published.contains(']') => (Some(address), Some(published)),
-            _ => (None, Some(rest)),
-        },
-    };
+    let (rest, target) = text.rsplit_once(':').unwrap_or(("", text));
+    // An address may have colons too: `[::1]:80:80`.
+    let with_address = rest.rsplit_once(':').filter(|(_, published)| !published.contains(']'));
+    let (address, published) = with_address.unwrap_or(("", rest));
     let target = range(target)?;
     let port = |target, published| ShortPort { target, published, protocol: protocol.clone() };
-    let ports = match published.filter(|published| !published.is_empty()) {
-        None => target.map(|target| port(target, None)).collect(),
-        Some(text) if target.len() == 1 && (text == "0" || range(text)?.len() > 1) => {
-            vec![port(*target.start(), Some(text.to_owned()))]
-        }
-        Some(text) => {
-            let published = range(text).filter(|published| published.len() == target.len())?;
-            target
-                .zip(published)
-                .map(|(target, published)| port(target, Some(published.to_string())))
-                .collect()
-        }
+    let ports = if published.is_empty() {
+        target.map(|target| port(target, None)).collect()
+    } else if target.len() == 1 && (published == "0" || range(published)?.len() > 1) {
+        vec![port(*target.start(), Some(published.to_owned()))]
+    } else {
+        let published = range(published).filter(|published| published.len() == target.len())?;
+        target.zip(published).map(|(target, published)| port(target, Some(published.to_string()))).collect()
     };
-    let address = address.map(|address| address.trim_matches(['[', ']']).to_owned());
-    Some(Short { address: address.filter(|address| !address.is_empty()), ports })
+    let address = address.trim_matches(['[', ']']);
+    Some(Short { address: (!address.is_empty()).then(|| address.to_owned()), ports })
 }
 
 /// `8000` or `8000-8010`.

@@ -62,8 +62,8 @@ impl std::fmt::Debug for Source {
 
 impl Sources {
     /// Adds a file and returns its number.
-    pub fn add(&mut self, source: Source) -> usize {
-        self.files.push(source);
+    pub(super) fn add(&mut self, path: &Path, text: &str, folder: &Path) -> usize {
+        self.files.push(Source { path: path.to_owned(), text: text.to_owned(), folder: folder.to_owned() });
         self.files.len() - 1
     }
 
@@ -111,6 +111,15 @@ impl Sources {
     }
 }
 
+/// The path on a node for `local`, if `here` on this computer stands for `folder` there. `parent` stands for `..`.
+pub(crate) fn path_on_node(local: &Path, here: &Path, folder: &Path, parent: &str) -> PathBuf {
+    let shared = local.iter().zip(here).take_while(|(one, other)| one == other).count();
+    let mut path = folder.to_owned();
+    path.extend(here.iter().skip(shared).map(|_| parent));
+    path.extend(local.iter().skip(shared));
+    path
+}
+
 /// Removes `.` and resolves `..`, except at the start of a relative path. Docker sends paths such as `./folder` like
 /// this.
 pub fn clean(path: &Path) -> PathBuf {
@@ -134,10 +143,8 @@ mod tests {
     #[test]
     fn paths_start_from_the_folder_of_their_file() {
         let mut sources = Sources::default();
-        let source =
-            |folder: &str| Source { path: "x.yml".into(), text: String::new(), folder: folder.into() };
-        sources.add(source("/a/b"));
-        sources.add(source("/c"));
+        sources.add(Path::new("x.yml"), "", Path::new("/a/b"));
+        sources.add(Path::new("x.yml"), "", Path::new("/c"));
         let at = |file| Location { file, span: 0..0 };
         for (file, path, meant) in [
             (0, "./site", "/a/b/site"),

@@ -97,21 +97,12 @@ pub(super) fn split_command(command: &str) -> Option<Vec<String>> {
             '#' if word.is_none() => {
                 chars.by_ref().find(|c| *c == '\n');
             }
-            '\'' => {
+            quote @ ('\'' | '"') => {
                 let word = word.get_or_insert_default();
                 loop {
                     match chars.next()? {
-                        '\'' => break,
-                        c => word.push(c),
-                    }
-                }
-            }
-            '"' => {
-                let word = word.get_or_insert_default();
-                loop {
-                    match chars.next()? {
-                        '"' => break,
-                        '\\' => word.push(chars.next()?),
+                        c if c == quote => break,
+                        '\\' if quote == '"' => word.push(chars.next()?),
                         c => word.push(c),
                     }
                 }

@@ -153,99 +153,83 @@ impl VariableProblem {
 
 /// Replaces the variables in a text. Also returns the problems with them.
 pub(super) fn expand(text: &str, lookup: Lookup<'_>) -> (String, Vec<VariableProblem>) {
-    let mut faults = Vec::new();
-    let expanded = expand_within(text, lookup, &mut faults, 0);
-    (expanded, faults)
+    let mut expansion = Expansion { lookup, faults: Vec::new() };
+    let expanded = expansion.text(text, 0);
+    (expanded, expansion.faults)
 }
 
-fn expand_within(text: &str, lookup: Lookup<'_>, faults: &mut Vec<VariableProblem>, depth: usize) -> String {
-    let mut expanded = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(at) = rest.find('$') {
-        expanded.push_str(&rest[..at]);
-        let from = &rest[at..];
-        let after = &from[1..];
-        let name = name_length(after);
-        rest = if let Some(after) = after.strip_prefix('$') {
-            expanded.push('$');
-            after
-        } else if name > 0 {
-            let written = &from[..=name];
-            expanded.push_str(&value_or_fault(&after[..name], written, lookup, faults));
-            &after[name..]
-        } else if !after.starts_with('{') {
-            expanded.push('$');
-            after
-        } else if let Some(end) = closing_brace(after).filter(|_| depth < MAX_DEPTH) {
-            let written = &from[..=end + 1];
-            expanded.push_str(&braced(&after[1..end], written, lookup, faults, depth));
-            &after[end + 1..]
-        } else {
-            let end = after.find(char::is_whitespace).unwrap_or(after.len()).min(20);
-            let end = after.floor_char_boundary(end);
-            faults.push(VariableProblem::Invalid { written: from[..=end].to_owned() });
-            ""
+struct Expansion<'a> {
+    lookup: Lookup<'a>,
+    faults: Vec<VariableProblem>,
+}
+
+impl Expansion<'_> {
+    fn text(&mut self, text: &str, depth: usize) -> String {
+        let mut expanded = String::with_capacity(text.len());
+        let mut rest = text;
+        while let Some(at) = rest.find('$') {
+            expanded.push_str(&rest[..at]);
+            let from = &rest[at..];
+            let after = &from[1..];
+            let name = name_length(after);
+            rest = if name > 0 {
+                expanded.push_str(&self.value(&after[..name], &from[..=name]));
+                &after[name..]
+            } else if !after.starts_with('{') {
+                expanded.push('$');
+                after.trim_prefix('$')
+            } else if let Some(end) = closing_brace(after).filter(|_| depth < MAX_DEPTH) {
+                expanded.push_str(&self.braced(&after[1..end], &from[..=end + 1], depth));
+                &after[end + 1..]
+            } else {
+                let end = after.find(char::is_whitespace).unwrap_or(after.len()).min(20);
+                let end = after.floor_char_boundary(end);
+                self.faults.push(VariableProblem::Invalid { written: from[..=end].to_owned() });
+                ""
+            };
+        }
+        expanded + rest
+    }
+
+    /// The value of an expression in braces.
+    fn braced(&mut self, inside: &str, written: &str, depth: usize) -> String {
+        let (name, operation) = inside.split_at(name_length(inside));
+        let odd = || VariableProblem::Invalid { written: written.to_owned() };
+        if name.is_empty() {
+            return self.fault(odd());
+        }
+        let also_empty = operation.starts_with(':');
+        let operation = operation.trim_prefix(':');
+        let value = (self.lookup)(name).filter(|value| !(also_empty && value.is_empty()));
+        let Some(sign) = operation.chars().next() else {
+            if also_empty {
+                self.faults.push(odd());
+            }
+            return self.value(name, written);
         };
+        let argument = &operation[sign.len_utf8()..];
+        match (sign, value) {
+            ('-' | '?', Some(value)) => value,
+            ('-', None) | ('+', Some(_)) => self.text(argument, depth + 1),
+            ('+', None) => String::new(),
+            ('?', None) => {
+                let message = self.text(argument, depth + 1);
+                self.fault(VariableProblem::Required { name: name.into(), message, written: written.into() })
+            }
+            _ => self.fault(odd()),
+        }
     }
-    expanded + rest
-}
 
-/// The value of an expression in braces.
-fn braced(
-    inside: &str,
-    written: &str,
-    lookup: Lookup<'_>,
-    faults: &mut Vec<VariableProblem>,
-    depth: usize,
-) -> String {
-    let (name, operation) = inside.split_at(name_length(inside));
-    let odd = || VariableProblem::Invalid { written: written.to_owned() };
-    if name.is_empty() {
-        faults.push(odd());
-        return String::new();
+    fn value(&mut self, name: &str, written: &str) -> String {
+        let unset = || VariableProblem::Unset { name: name.to_owned(), written: written.to_owned() };
+        (self.lookup)(name).unwrap_or_else(|| self.fault(unset()))
     }
-    let (also_empty, operation) = match operation.strip_prefix(':') {
-        Some(operation) => (true, operation),
-        None => (false, operation),
-    };
-    let value = lookup(name).filter(|value| !(also_empty && value.is_empty()));
-    let Some(sign) = operation.chars().next() else {
-        if also_empty {
-            faults.push(odd());
-        }
-        return value_or_fault(name, written, lookup, faults);
-    };
-    let argument = &operation[sign.len_utf8()..];
-    match (sign, value) {
-        ('-' | '?', Some(value)) => value,
-        ('-', None) | ('+', Some(_)) => expand_within(argument, lookup, faults, depth + 1),
-        ('+', None) => String::new(),
-        ('?', None) => {
-            let message = expand_within(argument, lookup, faults, depth + 1);
-            faults.push(VariableProblem::Required {
-                name: name.to_owned(),
-                message,
-                written: written.to_owned(),
-            });
-            String::new()
-        }
-        _ => {
-            faults.push(odd());
-            String::new()
-        }
-    }
-}
 
-fn value_or_fault(
-    name: &str,
-    written: &str,
-    lookup: Lookup<'_>,
-    faults: &mut Vec<VariableProblem>,
-) -> String {
-    lookup(name).unwrap_or_else(|| {
-        faults.push(VariableProblem::Unset { name: name.to_owned(), written: written.to_owned() });
+    /// Notes a problem. Its variable becomes an empty text.
+    fn fault(&mut self, problem: VariableProblem) -> String {
+        self.faults.push(problem);
         String::new()
-    })
+    }
 }
 
 fn name_length(text: &str) -> usize {

@@ -10,7 +10,7 @@ use skep_plan::plan::placed::on_nodes;
 
 use crate::load::Project;
 use crate::scalar;
-use crate::source::clean;
+use crate::source::{clean, path_on_node};
 
 /// The folder of this computer that stands for the stack's `folder`.
 pub fn local_folder(stack: &Stack) -> PathBuf {
@@ -94,7 +94,7 @@ impl Mapper<'_> {
         } else if written.starts_with('/') {
             (local.clone(), local.strip_prefix(self.folder).ok().map(|rest| clean(&self.here.join(rest))))
         } else {
-            (self.folder.join(relative(&local, &self.here)), Some(local))
+            (path_on_node(&local, &self.here, self.folder, ".."), Some(local))
         };
         source.value = Value::Text(clean(&on_node).display().to_string());
         self.project.sources.beside.insert(clean(&on_node), beside.clone()?);
@@ -134,10 +134,4 @@ fn unnamed_override(stack: &Stack, root: &Yaml) -> Option<Diagnostic> {
         format!("skep does not read {name} beside this file"),
         help,
     ))
-}
-
-fn relative(path: &Path, folder: &Path) -> PathBuf {
-    let shared = path.iter().zip(folder).take_while(|(one, other)| one == other).count();
-    let way_up = "../".repeat(folder.iter().count() - shared);
-    Path::new(&way_up).join(PathBuf::from_iter(path.iter().skip(shared)))
 }

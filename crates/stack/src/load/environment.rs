@@ -9,7 +9,7 @@ use skep_inventory::{Diagnostic, Location};
 use super::Loader;
 use crate::env_file::{EnvFile, Variables, without_values};
 use crate::scalar;
-use crate::source::{Source, Unset};
+use crate::source::Unset;
 use crate::variables::Lookup;
 
 impl Loader {
@@ -95,8 +95,8 @@ impl Loader {
     ) -> Vec<Diagnostic> {
         let Some(text) = self.text(path, item.map(|item| &item.place)) else { return Vec::new() };
         self.sources.of_variables.insert(path.to_owned());
-        let source = Source { path: path.to_owned(), text: without_values(&text), folder: PathBuf::new() };
-        let file = EnvFile { text: &text, file: self.sources.add(source), lookup };
+        let number = self.sources.add(path, &without_values(&text), Path::new(""));
+        let file = EnvFile { text: &text, file: number, lookup };
         match item.and_then(|item| item.get("format")) {
             None => return file.read(found, &mut self.problems),
             Some(format) if scalar::text(format).as_deref() == Some("raw") => file.read_raw(found),

@@ -15,8 +15,10 @@ use crate::convert::Stack;
 use crate::load::Project;
 use crate::plan::advice;
 use crate::scalar;
+use crate::source::path_on_node;
+use crate::writers::is_on_share;
 
-/// Stands for `..` in a stack's folder.
+/// Stands for `..` in a stack's folder, so that no path leaves it.
 const PARENT: &str = ".parent";
 
 /// The relative binds of a stack.
@@ -65,11 +67,11 @@ impl Beside {
         let mut unsent = BTreeMap::new();
         let mut roots = Vec::new();
         for local in relative_binds(project) {
-            let on_node = path_on_node(&local, &project.sources.folder, &to.path());
+            let on_node = path_on_node(&local, &project.sources.folder, &to.path(), PARENT);
             let is_placed = binds.iter().all(|bind| bind.path != local);
             // The nodes have this very path, for example because skep runs on one of them.
             let is_on_nodes =
-                runs_with(&local) || is_in_share(&local, inventory) || is_socket_or_device(&local);
+                runs_with(&local) || is_on_share(&local, &inventory.shares) || is_socket_or_device(&local);
             if is_placed || is_on_nodes {
                 continue;
             }
@@ -114,19 +116,6 @@ fn cannot_be_sent(why: &str) -> Finding {
 
 fn is_socket_or_device(path: &Path) -> bool {
     path.metadata().is_ok_and(|found| !found.is_file() && !found.is_dir())
-}
-
-fn is_in_share(path: &Path, inventory: &Inventory) -> bool {
-    inventory.shares.iter().filter_map(|share| share.mount.as_ref()).any(|mount| path.starts_with(&mount.at))
-}
-
-/// `here` on this computer stands for `folder` on the nodes. No path leaves that folder.
-fn path_on_node(local: &Path, here: &Path, folder: &Path) -> PathBuf {
-    let shared = local.iter().zip(here).take_while(|(one, other)| one == other).count();
-    let mut path = folder.to_owned();
-    path.extend(here.iter().skip(shared).map(|_| PARENT));
-    path.extend(local.iter().skip(shared));
-    path
 }
 
 /// A path in a stack's folder as its compose file names it. Any other path stays as it is.
