@@ -85,8 +85,8 @@ impl<'p> Context<'p> {
             self.top.entries("services").iter().filter_map(|entry| self.service(entry)).collect();
         stack.services.sort_by(|one, other| one.key.cmp(&other.key));
         stack.networks = self.networks(&stack);
-        stack.configs = self.files("configs", &stack);
-        stack.secrets = self.files("secrets", &stack);
+        stack.configs = self.files(ConfigKind::Config, &stack);
+        stack.secrets = self.files(ConfigKind::Secret, &stack);
         stack.external_files =
             ConfigKind::ALL.into_iter().flat_map(|kind| self.external_files(kind)).collect();
         self.check_dependencies(&stack);

@@ -193,19 +193,15 @@ fn taken_ports(spec: &Spec, nodes: &[Member], seen: &BTreeMap<NodeName, HostAnsw
             }
         }
         for (program, on) in programs {
+            // The kernel cuts the name of a program.
+            let help = if program == "systemd-resolve" { RESOLVED } else { OTHER_PORT };
             let (is_error, effect, help) = match program {
                 "sshd" => (true, "you could no longer log in", "publish another port, such as `2222:22`"),
-                // The kernel cuts the name of a program.
-                "systemd-resolve" if port.on_host => {
-                    (spec.is_global() || on.len() == all.len(), "tasks cannot start there", RESOLVED)
-                }
-                "systemd-resolve" if mesh_needs_free_ports(nodes) => (false, NO_MESH, RESOLVED),
-                "systemd-resolve" => (false, "would get no more connections", RESOLVED),
                 _ if port.on_host => {
-                    (spec.is_global() || on.len() == all.len(), "tasks cannot start there", OTHER_PORT)
+                    (spec.is_global() || on.len() == all.len(), "tasks cannot start there", help)
                 }
-                _ if mesh_needs_free_ports(nodes) => (false, NO_MESH, OTHER_PORT),
-                _ => (false, "would get no more connections", OTHER_PORT),
+                _ if mesh_needs_free_ports(nodes) => (false, NO_MESH, help),
+                _ => (false, "would get no more connections", help),
             };
             let statement = format!("{program} has the port {} on {}, and {effect}", port.number, list(&on));
             findings.push((is_error, Finding::of_service(service, statement, help)));

@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
-use skep_docker::Credentials;
+use skep_docker::{Credentials, text};
 use skep_plan::cluster::Finding;
 
 use super::image::HUB;
@@ -48,18 +48,12 @@ impl Logins {
         let read = |folder: PathBuf| std::fs::read(folder.join("config.json")).ok();
         let config = folder.and_then(read).and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let mut logins = Self { config: config.unwrap_or_default(), ..Self::default() };
-        match variable("DOCKER_AUTH_CONFIG")
-            .filter(|text| !text.is_empty())
-            .map(|text| serde_json::from_str(&text))
-        {
-            Some(Ok(given)) => logins.given = given,
-            Some(Err(_)) => {
-                _ = logins
-                    .answers
-                    .get_mut()
-                    .insert(String::new(), Err("`DOCKER_AUTH_CONFIG` is not JSON".to_owned()))
+        if let Some(given) = variable("DOCKER_AUTH_CONFIG").filter(|text| !text.is_empty()) {
+            let fault = Err("`DOCKER_AUTH_CONFIG` is not JSON".to_owned());
+            match serde_json::from_str(&given) {
+                Ok(given) => logins.given = given,
+                Err(_) => drop(logins.answers.get_mut().insert(String::new(), fault)),
             }
-            None => {}
         }
         logins
     }
@@ -113,24 +107,20 @@ fn stored(config: &Value, address: &str) -> Option<SecretString> {
         let address = address.trim_start_matches("https://").trim_start_matches("http://");
         address.split('/').next().unwrap_or_default().to_owned()
     };
-    let known = auths
-        .get(address)
-        .or_else(|| auths.iter().find(|(known, _)| host(known) == host(address)).map(|(_, login)| login));
-    let known = known?;
+    let of_same_host =
+        || auths.iter().find(|(known, _)| host(known) == host(address)).map(|(_, login)| login);
+    let known = auths.get(address).or_else(of_same_host)?;
     let pair = known["auth"]
         .as_str()
         .and_then(|auth| STANDARD.decode(auth).ok())
         .and_then(|bytes| String::from_utf8(bytes).ok());
     let (user, password) = match pair.as_deref().and_then(|pair| pair.split_once(':')) {
-        Some((user, password)) => (user.to_owned(), password.trim_end_matches('\0').to_owned()),
-        None => {
-            let text = |key: &str| known[key].as_str().unwrap_or_default().to_owned();
-            (text("username"), text("password"))
-        }
+        Some((user, password)) => (user, password.trim_end_matches('\0')),
+        None => (text(&known["username"]), text(&known["password"])),
     };
-    let token = known["identitytoken"].as_str().unwrap_or_default();
+    let token = text(&known["identitytoken"]);
     let is_empty = password.is_empty() && token.is_empty();
-    (!is_empty).then(|| login(&user, &password, token, address))
+    (!is_empty).then(|| login(user, password, token, address))
 }
 
 /// Asks a credential helper, a program named `docker-credential-…`.
@@ -170,13 +160,6 @@ fn login(user: &str, password: &str, token: &str, address: &str) -> SecretString
     };
     // Engines accept only URL-safe base64. They ignore a login in standard base64 without an error.
     SecretString::from(URL_SAFE.encode(login.to_string()))
-}
-
-/// Leaves out the logins.
-impl std::fmt::Debug for Logins {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Logins").finish_non_exhaustive()
-    }
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use skep_docker::{Service, SwarmSnapshot, Task};
 use skep_inventory::model::NodeName;
 
-use super::health::{Cause, Condition};
+use super::health::{Assessment, Cause, Condition};
 use super::replicas::{Replica, Replicas};
 
 /// How far a replica or a service is, from good to bad.
@@ -63,11 +63,11 @@ pub fn running_tasks<'a>(service: &'a Service, swarm: &'a SwarmSnapshot) -> Vec<
 pub fn starting_on<'a>(nodes: &BTreeSet<NodeName>, swarm: &'a SwarmSnapshot) -> Vec<&'a Service> {
     let is_there =
         |task: &Task| swarm.member_of(task).is_some_and(|member| nodes.contains(&member.name().into()));
-    let is_starting = |replicas: &Replicas<'_>| {
-        let assessment = replicas.assess();
+    let is_starting = |service: &&Service| {
+        let assessment = Assessment::of(service, swarm);
         assessment.health.condition == Condition::Starting || assessment.may_need_login()
     };
-    let starting = services(swarm).filter(is_starting).map(|replicas| replicas.service);
+    let starting = swarm.services.iter().filter(|service| !service.spec().is_job()).filter(is_starting);
     starting.filter(|service| swarm.tasks_of(service).any(is_there)).collect()
 }
 
@@ -121,9 +121,4 @@ impl<'a> Replicas<'a> {
     fn may_give_up(&self) -> bool {
         self.service.spec().template().has_limited_restarts()
     }
-}
-
-fn services(swarm: &SwarmSnapshot) -> impl Iterator<Item = Replicas<'_>> {
-    let all = swarm.services.iter().map(|service| Replicas::of(service, swarm));
-    all.filter(|replicas| !replicas.service.spec().is_job())
 }

@@ -113,19 +113,15 @@ pub fn faults(volumes: &BTreeSet<Volume>, printed: &str) -> BTreeSet<(Volume, Vo
         if serde_json::from_str(was).is_ok_and(|was| !is_same(volume, VolumeOptions(&was))) {
             faults.insert((volume.clone(), VolumeTrouble::Other));
         }
-        match code {
-            "0" => {}
-            "124" | "137" => {
-                faults.insert((volume.clone(), VolumeTrouble::Mount(NO_ANSWER.to_owned())));
-            }
-            _ => {
-                let is_missing =
-                    ["No such file or directory", "does not exist"].iter().any(|words| said.contains(words));
-                let fault =
-                    if is_missing { VolumeTrouble::NoDirectory } else { VolumeTrouble::Mount(reason(said)) };
-                faults.insert((volume.clone(), fault));
-            }
-        }
+        let is_missing =
+            ["No such file or directory", "does not exist"].iter().any(|words| said.contains(words));
+        let fault = match code {
+            "0" => continue,
+            "124" | "137" => VolumeTrouble::Mount(NO_ANSWER.to_owned()),
+            _ if is_missing => VolumeTrouble::NoDirectory,
+            _ => VolumeTrouble::Mount(reason(said)),
+        };
+        faults.insert((volume.clone(), fault));
     }
     faults
 }

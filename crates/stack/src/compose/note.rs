@@ -76,12 +76,7 @@ impl Note {
             )
         });
         let storage = document.services().flat_map(|service| service.storage()).map(|storage| storage.name);
-        Self {
-            version: VERSION,
-            name: document.name().to_owned(),
-            services: services.collect(),
-            storage: storage.collect(),
-        }
+        Self { services: services.collect(), storage: storage.collect(), ..Self::named(document.name()) }
     }
 
     /// None if the text is not a note.
@@ -107,7 +102,7 @@ impl Note {
     /// The projects in the labels of a member, with no more than the names of their services.
     pub fn on_member(member: &Member) -> Vec<Self> {
         let note = |(key, services): (&str, &str)| {
-            let name = key.strip_prefix(LABEL)?.to_owned();
+            let name = key.strip_prefix(LABEL)?;
             let services = services.split_terminator(',').map(|word| {
                 let service = NotedService {
                     replicas: 1,
@@ -116,7 +111,7 @@ impl Note {
                 };
                 (word.trim_end_matches(STOPPED).to_owned(), service)
             });
-            Some(Self { version: VERSION, name, services: services.collect(), storage: BTreeSet::new() })
+            Some(Self { services: services.collect(), ..Self::named(name) })
         };
         member.labels().pairs().filter_map(note).collect()
     }

@@ -56,7 +56,7 @@ impl std::fmt::Debug for Content {
 impl Context<'_> {
     /// The configs or secrets of a service, and their files in its containers.
     pub(super) fn references(&self, section: &str, service: Section<'_>) -> Vec<Value> {
-        let name_key = name_key(section);
+        let name_key = if section == "configs" { "ConfigName" } else { "SecretName" };
         let mut references = Vec::new();
         for file in service.sections(section, &["source", "target", "uid", "gid", "mode"]) {
             let Some(source) = file.text("source") else {
@@ -84,8 +84,8 @@ impl Context<'_> {
     }
 
     /// The stack's own configs or secrets, and the external ones that its services use.
-    pub(super) fn files(&self, section: &str, stack: &Stack) -> Vec<FileObject> {
-        self.top.entries(section).iter().filter_map(|entry| self.file(section, entry, stack)).collect()
+    pub(super) fn files(&self, kind: ConfigKind, stack: &Stack) -> Vec<FileObject> {
+        self.top.entries(kind.section()).iter().filter_map(|entry| self.file(kind, entry, stack)).collect()
     }
 
     /// The keys of all external configs or secrets.
@@ -100,7 +100,7 @@ impl Context<'_> {
         top.entries(kind.section()).iter().filter_map(external).collect()
     }
 
-    fn file(&self, section: &str, entry: &Pair, stack: &Stack) -> Option<FileObject> {
+    fn file(&self, kind: ConfigKind, entry: &Pair, stack: &Stack) -> Option<FileObject> {
         const KNOWN: [&str; 11] = [
             "name",
             "file",
@@ -119,9 +119,10 @@ impl Context<'_> {
         let place = entry.place.clone();
         if is_external {
             let object = FileObject { name, content: None, labels: Value::Null, driver: Value::Null, place };
-            return uses(stack, section, &object.name).then_some(object);
+            let mut used = stack.services.iter().flat_map(|service| service.spec().template().uses(kind));
+            return used.any(|(name, _)| name == object.name).then_some(object);
         }
-        let what = section.trim_end_matches('s');
+        let what = kind.section().trim_end_matches('s');
         self.check_name(&name, what, &place);
         let content = self.content(file, entry)?;
         let mut driver = json!({});
@@ -157,17 +158,4 @@ impl Context<'_> {
         }
         content
     }
-}
-
-/// The engine's key for the name of a config or secret that a service uses.
-pub(crate) fn name_key(section: &str) -> &'static str {
-    if section == "configs" { "ConfigName" } else { "SecretName" }
-}
-
-fn uses(stack: &Stack, section: &str, name: &str) -> bool {
-    let list = if section == "configs" { "Configs" } else { "Secrets" };
-    stack.services.iter().any(|service| {
-        let references = service.spec["TaskTemplate"]["ContainerSpec"][list].as_array();
-        references.is_some_and(|references| references.iter().any(|one| one[name_key(section)] == name))
-    })
 }
