@@ -16,19 +16,15 @@ mod limit;
 mod man;
 mod node;
 mod outdated;
-mod plan;
 mod runs;
 mod scan;
-mod schema;
 mod serve;
 mod ssh;
 mod stack;
 mod status;
 mod swarm;
 mod templates;
-mod undo;
 mod up;
-mod upgrade;
 mod volume;
 
 use std::ffi::OsString;
@@ -43,11 +39,13 @@ use help::Detail;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use skep_exec::fleet::locks_released;
 use skep_exec::fleet::this_computer::IS_LINUX;
+use skep_plan::plan::upgrade::Scope;
 use skep_view::report::Printer;
 use skep_wait::stop::{Stop, Stopped};
 
-use crate::run::commands::power;
+use crate::run::commands::{power, undo, upgrade};
 use crate::run::console::{hidden_input, log};
+use crate::run::driver::Goal;
 use crate::run::exit;
 use crate::run::failure::Failure;
 
@@ -62,7 +60,7 @@ pub fn main() -> ExitCode {
     // This thread may wait for the user. All connections share one other thread, because skep mostly waits for hosts.
     // With more threads, the tasks of one connection would wake each other's threads all the time.
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::new(exit::FAILED, format!("cannot start: {error}")));
+    let runtime = runtime.map_err(|error| Failure::failed(format!("cannot start: {error}")));
     let ended = runtime.and_then(|runtime| {
         let stop = Stop::default();
         let ended = runtime.block_on(stop.scope(run(arguments)));
@@ -131,19 +129,23 @@ async fn run(arguments: Arguments) -> Result<u8, Failure> {
     let Arguments { common, command } = arguments;
     log::begin(common.logs())?;
     limit::check(&common, &command)?;
+    let print = |text: &str| {
+        common.printer().result(text);
+        Ok(exit::OK)
+    };
     match command {
         Command::Init(command) => init::run(&common, &command).await,
-        Command::Plan(command) => plan::run(&common, command).await,
-        Command::Up(command) => up::run(&common, command).await,
+        Command::Plan(command) => up::plan(&common, command).await,
+        Command::Up(command) => up::run(&common, command, Goal::Apply).await,
         Command::Audit(command) => audit::run(&common, &command).await,
         Command::Status(command) => status::run(&common, &command).await,
         Command::Swarm(command) => swarm::run(&common, command).await,
-        Command::Upgrade(command) => upgrade::run(&common, command).await,
+        Command::Upgrade { what, plan } => upgrade::run(&common, what.unwrap_or(Scope::All), plan).await,
         Command::Shutdown => power::shut_down(&common).await,
         Command::Start => power::start(&common).await,
         Command::Scan(command) => scan::run(&common, &command).await,
         Command::Runs(command) => runs::run(&common, &command),
-        Command::Undo(command) => undo::run(&common, &command).await,
+        Command::Undo { run, plan } => undo::undo(&common, &run, plan).await,
         Command::Inventory(command) => inventory::run(&common, command),
         Command::Node(command) => node::run(&common, command).await,
         Command::Ssh(command) => ssh::run(&common, &command).await,
@@ -155,15 +157,9 @@ async fn run(arguments: Arguments) -> Result<u8, Failure> {
         Command::Outdated(command) => outdated::run(&common, &command).await,
         Command::Lab(command) => lab::run(&common, command).await,
         Command::Templates(command) => templates::run(&common, &command),
-        Command::Schema => schema::run(&common),
-        Command::Completions { shell } => {
-            common.printer().result(&complete::script(shell)?);
-            Ok(exit::OK)
-        }
+        Command::Schema => print(&skep_inventory::schema::schema()),
+        Command::Completions { shell } => print(&complete::script(shell)?),
         Command::Man { folder } => man::run(&folder),
-        Command::ExitCodes => {
-            common.printer().result(&exit::table());
-            Ok(exit::OK)
-        }
+        Command::ExitCodes => print(&exit::table()),
     }
 }

@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
-use clap_complete::Shell;
+use clap_complete::{ArgValueCandidates, Shell};
+use skep_plan::plan::upgrade;
 
 use super::{
-    audit, bundle, image, init, inventory, lab, node, outdated, plan, runs, scan, serve, ssh, stack, status,
-    swarm, templates, undo, upgrade, volume,
+    audit, bundle, complete, image, init, inventory, lab, node, outdated, runs, scan, serve, ssh, stack,
+    status, swarm, templates, up, volume,
 };
 use crate::run::exit;
 use crate::run::options::Common;
@@ -42,12 +43,12 @@ pub(super) enum Command {
     #[command(
         after_help = "Examples:\n  skep plan\n  skep plan --exit-code --limit n3   exit 3 if n3 needs changes"
     )]
-    Plan(plan::Plan),
+    Plan(up::Plan),
     /// Make the hosts match the inventory: show the plan, ask, make the changes, verify
     #[command(
         after_help = "Examples:\n  skep up\n  skep up --yes --limit n3\n  skep up --replace-engine     replace engines from another source, node by node\n  skep up --reboot             reboot nodes with new boot settings, one after another\n  skep up --repair-clones      give nodes with copied SD cards their own identities\n  skep up --json --yes | jq .\n  skep up --take-over          take over from a run that no longer responds"
     )]
-    Up(super::up::Up),
+    Up(up::Up),
     /// Show the cluster: nodes, roles, leader, quorum, and how many managers may fail
     #[command(
         after_help = "Examples:\n  skep status\n  skep status --watch    update it whenever something changes\n  skep status --web      a live page in the browser\n  skep status --notify --quiet   in cron: send a message if something breaks"
@@ -76,7 +77,13 @@ pub(super) enum Command {
     #[command(
         after_help = "Examples:\n  skep upgrade --plan   show what would be upgraded, and which services move\n  skep upgrade engine   only Docker\n  skep upgrade system   everything else, with reboots for new kernels"
     )]
-    Upgrade(upgrade::Upgrade),
+    Upgrade {
+        /// Which packages [default: all]
+        what: Option<upgrade::Scope>,
+        /// Only show the plan
+        #[arg(long)]
+        plan: bool,
+    },
     /// Stop all services, then switch all nodes off: workers, managers, then file servers
     Shutdown,
     /// Start the services again after `shutdown`, once the nodes have booted
@@ -118,7 +125,14 @@ pub(super) enum Command {
     #[command(
         after_help = "Examples:\n  skep undo last --plan   show what would be undone\n  skep undo last          the newest run that changed something\n  skep undo 1204 --yes    the run with 1204 in its ID; `skep runs` lists them"
     )]
-    Undo(undo::Undo),
+    Undo {
+        /// The run's ID, any unique part of it, or `last` for the newest run that changed something
+        #[arg(add = ArgValueCandidates::new(complete::runs))]
+        run: String,
+        /// Only show what would be undone
+        #[arg(long)]
+        plan: bool,
+    },
     /// Run throwaway nodes on this computer
     #[command(subcommand)]
     Lab(lab::Arguments),

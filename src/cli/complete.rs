@@ -11,7 +11,6 @@ use skep_exec::apply::{Record, list, state_dir};
 
 use super::args::Arguments;
 use crate::run::console::candidates::{candidate, value_of};
-use crate::run::exit;
 use crate::run::failure::Failure;
 
 /// The environment variable with which a shell asks for completions.
@@ -29,7 +28,7 @@ pub(super) fn script(shell: Shell) -> Result<String, Failure> {
     let writer = shells.completer(&name).expect("both lists of shells are the same");
     let mut script = Vec::new();
     let written = writer.write_registration(VARIABLE, "skep", "skep", "skep", &mut script);
-    written.map_err(|error| Failure::new(exit::FAILED, error))?;
+    written.map_err(Failure::failed)?;
     let mut script = String::from_utf8_lossy(&script).into_owned();
     if shell == Shell::Zsh {
         script += ON_FIRST_CALL;

@@ -8,11 +8,13 @@ use std::time::Duration;
 use skep_base::atomic;
 use skep_lab::{Lab, LabUser, Spec};
 
-use crate::cli::plan::{self, Plan};
-use crate::cli::{lab, stack, status, up};
+use crate::cli::{lab, status, up};
+use crate::run::driver::Goal;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
+use crate::run::stack::deploy;
+use crate::run::stack::options::Deploy;
 
 /// Makes an image from the node's own perl, which every Debian has.
 const IMAGE: &str =
@@ -52,18 +54,18 @@ pub(super) async fn run(common: &Common, name: &str, nodes: u8) -> Result<u8, Fa
     };
     let blocking = common.clone();
     let lab = tokio::task::spawn_blocking(move || lab::up(&blocking, &spec));
-    let lab = lab.await.map_err(|error| Failure::new(exit::FAILED, error))??;
+    let lab = lab.await.map_err(Failure::failed)??;
     printer.note(&share(&lab)?);
 
     let inventory = lab.inventory();
     let common = Common { inventory: inventory.clone(), yes: true, ..common.clone() };
     let say = |command: &str| printer.note(&format!("\n$ skep -i {} {command}", inventory.display()));
     say("plan");
-    let planned = plan::run(&common, Plan::default()).await?;
+    let planned = up::plan(&common, up::Plan::default()).await?;
     say("up --yes");
-    let first = up::run(&common, up::Up::default()).await?;
+    let first = up::run(&common, up::Up::default(), Goal::Apply).await?;
     say("up --yes   # once more: nothing to do");
-    let second = up::run(&common, up::Up::default()).await?;
+    let second = up::run(&common, up::Up::default(), Goal::Apply).await?;
     let (served, page) = serve_page(&common, &lab, &say).await?;
     say("status");
     let shown = status::run(&common, &Default::default()).await?;
@@ -79,10 +81,9 @@ pub(super) async fn run(common: &Common, name: &str, nodes: u8) -> Result<u8, Fa
 
 /// Deploys a web page, and loads it from one node. Returns the exit code and a line about the page.
 async fn serve_page(common: &Common, lab: &Lab, say: &impl Fn(&str)) -> Result<(u8, String), Failure> {
-    let failed = |error: std::io::Error| Failure::new(exit::FAILED, format!("the demo's web page: {error}"));
+    let failed = |error: std::io::Error| Failure::failed(format!("the demo's web page: {error}"));
     for node in lab.nodes() {
-        let made =
-            lab.enter(&node.name, &["sh", "-c", IMAGE]).map_err(|error| Failure::new(exit::FAILED, error))?;
+        let made = lab.enter(&node.name, &["sh", "-c", IMAGE]).map_err(Failure::failed)?;
         if !made.status.success() {
             let output = String::from_utf8_lossy(&made.stderr).trim().to_owned();
             return Err(failed(std::io::Error::other(output)));
@@ -96,11 +97,11 @@ async fn serve_page(common: &Common, lab: &Lab, say: &impl Fn(&str)) -> Result<(
     }
     let file = folder.join("page.yml");
     say(&format!("stack deploy page -c {} --resolve-image never --yes", file.display()));
-    let served = stack::deploy_page(common, file).await?;
+    let served = deploy::run(common, &Deploy::local("page", file)).await?;
     let address = lab.nodes().first().map(|node| node.address.to_string()).unwrap_or_default();
     let url = format!("http://{address}:8000");
     let title = tokio::task::spawn_blocking(move || title(&format!("{address}:8000"))).await;
-    let title = title.map_err(|error| Failure::new(exit::FAILED, error))?.map_err(failed)?;
+    let title = title.map_err(Failure::failed)?.map_err(failed)?;
     Ok((served, format!("{url} answers: {title}")))
 }
 
@@ -127,7 +128,7 @@ fn this_program() -> String {
 /// about what it did.
 fn share(lab: &Lab) -> Result<String, Failure> {
     let path = lab.inventory();
-    let failed = |error: std::io::Error| Failure::new(exit::FAILED, format!("{}: {error}", path.display()));
+    let failed = |error: std::io::Error| Failure::failed(format!("{}: {error}", path.display()));
     if !kernel_has_nfs() {
         return Ok("this computer's kernel does not support NFS, so the demo has no share".to_owned());
     }

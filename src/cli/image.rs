@@ -10,7 +10,7 @@ use skep_base::words::{count, size};
 use skep_event::Command;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_view::report::{Cell, Level, Printer, Table, Tone, finding, printable};
+use skep_view::report::{Cell, Printer, Table, Tone, printable};
 
 use super::limit::Scope;
 use crate::run::failure::Failure;
@@ -126,12 +126,8 @@ fn answers<T>(
         match result {
             Ok(answer) => drop(answers.insert(node, answer)),
             Err(fault) => {
-                let silent = Finding::of(
-                    &node,
-                    format!("{node} is left out: {}", fault.cause),
-                    "look at `skep status`",
-                );
-                printer.note(&finding(Level::Warning, &silent, printer.stderr()));
+                let message = format!("{node} is left out: {}", fault.cause);
+                printer.warn(&Finding::of(&node, message, "look at `skep status`"));
                 code = exit::UNREACHABLE;
             }
         }
@@ -144,12 +140,9 @@ fn show(printer: &Printer, nodes: &Nodes, is_shown: impl Fn(&Listed) -> bool) {
     let all = nodes.iter().flat_map(|(node, has)| has.images.iter().map(move |listed| (node, listed)));
     let mut rows: BTreeMap<_, (u64, Vec<&str>)> = BTreeMap::new();
     for (node, listed) in all.filter(|(_, listed)| is_shown(listed)) {
-        if printer.json() {
-            let mut line = json!(listed);
-            line["node"] = json!(node);
-            printer.result(&line.to_string());
-            continue;
-        }
+        let mut line = json!(listed);
+        line["node"] = json!(node);
+        printer.json_line(line);
         let (bytes, nodes) = rows.entry((listed.image.title(), listed.needed_by.join(", "))).or_default();
         *bytes = listed.image.bytes.max(*bytes);
         nodes.push(&node.0);
@@ -159,7 +152,5 @@ fn show(printer: &Printer, nodes: &Nodes, is_shown: impl Fn(&Listed) -> bool) {
         let users = if users.is_empty() { Cell::new("nothing", Tone::Warn) } else { users.into() };
         table.row(vec![title.into(), size((*bytes).max(1 << 20)).into(), nodes.join(" ").into(), users]);
     }
-    if !rows.is_empty() {
-        printer.result(&table.render(printer.stdout()));
-    }
+    printer.table(&table);
 }

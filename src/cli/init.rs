@@ -11,7 +11,6 @@ use skep_import::swarm::Written;
 use skep_inventory::{HostArg, scaffold, schema};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::open_hosts::FIRST_LOGIN;
-use skep_view::report::{Level, finding};
 
 use crate::run::commands::running_hosts;
 use crate::run::failure::Failure;
@@ -34,14 +33,13 @@ pub(super) struct Init {
 pub(super) async fn run(common: &Common, arguments: &Init) -> Result<u8, Failure> {
     let path = &common.inventory;
     if path.exists() && !arguments.force {
-        return Err(Failure::new(exit::USAGE, format!("{} already exists", path.display()))
+        return Err(Failure::usage(format!("{} already exists", path.display()))
             .help("add a node with `skep node add HOST`, or replace the file with `--force`"));
     }
     if let Some(host) = &arguments.from {
         return Box::pin(from_running(common, host)).await;
     }
-    let text = scaffold::scaffold(&swarm_name(), &arguments.hosts)
-        .map_err(|error| Failure::new(exit::USAGE, error))?;
+    let text = scaffold::scaffold(&swarm_name(), &arguments.hosts).map_err(Failure::usage)?;
     let schema_path = write(path, &text)?;
     let printer = common.printer();
     printer.note(&format!("wrote {} and {}", path.display(), schema_path.display()));
@@ -61,8 +59,7 @@ async fn from_running(common: &Common, host: &HostArg) -> Result<u8, Failure> {
     let Written { text, left_out, adopt } = running_hosts::write_down(common, host, &swarm_name()).await?;
     let schema_path = write(path, &text)?;
     for one in left_out {
-        let one = Finding { message: format!("left out: {}", one.message), ..one };
-        printer.note(&finding(Level::Warning, &one, printer.stderr()));
+        printer.warn(&Finding { message: format!("left out: {}", one.message), ..one });
     }
     printer.note(&format!(
         "wrote {} and {}; nothing has changed on the hosts",
@@ -89,7 +86,7 @@ pub(super) fn write(path: &Path, text: &str) -> Result<PathBuf, Failure> {
         .and_then(|()| atomic::replace(&schema_path, &schema::schema()))
         .and_then(|()| secrets_in_git::ignore(folder))
         .and_then(|()| atomic::replace(path, text));
-    written.map_err(|error| Failure::new(exit::FAILED, format!("{}: {error}", path.display())))?;
+    written.map_err(|error| Failure::failed(format!("{}: {error}", path.display())))?;
     Ok(schema_path)
 }
 

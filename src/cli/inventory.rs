@@ -156,19 +156,18 @@ fn nodes(all: usize, managers: usize) -> String {
 fn show(common: &Common, names: &[NodeName]) -> Result<u8, Failure> {
     let printer = common.printer();
     let colour = printer.stderr().colour;
-    let Loaded { inventory, file, warnings } = inputs::read(&common.inventory)
-        .map_err(|diagnostics| Failure::told(exit::USAGE, diagnostics.render(colour)))?;
+    let Loaded { inventory, file, warnings } = inputs::read_chosen(common)?;
     if let Some(unknown) = names.iter().find(|name| inventory.node(name).is_none()) {
         let there: Vec<_> = inventory.nodes.iter().map(|node| node.name.0.as_str()).collect();
         let message = format!("there is no node {unknown} in {}", common.inventory.display());
-        return Err(Failure::new(exit::USAGE, message).help(format!("its nodes are {}", there.join(", "))));
+        return Err(Failure::usage(message).help(format!("its nodes are {}", there.join(", "))));
     }
     printer.note(&warnings.render(colour));
-    let folder = std::env::current_dir().map_err(|error| Failure::new(exit::FAILED, error))?;
+    let folder = std::env::current_dir().map_err(Failure::failed)?;
     let all = show::show(&file, &Surroundings::of(&folder.join(&common.inventory)));
     let shown = if names.is_empty() { all } else { some_nodes(&all, names.iter().map(|name| &*name.0)) };
     if printer.json() {
-        let json = serde_json::to_string(&shown).map_err(|error| Failure::new(exit::FAILED, error))?;
+        let json = serde_json::to_string(&shown).map_err(Failure::failed)?;
         printer.result(&json);
     } else {
         printer.result(&shown.yaml());
@@ -187,7 +186,7 @@ fn import(
     let colour = printer.stderr().colour;
     let to_stdout = output == Path::new("-");
     if !to_stdout && output.exists() && !force {
-        return Err(Failure::new(exit::USAGE, format!("{} already exists", output.display())).help(
+        return Err(Failure::usage(format!("{} already exists", output.display())).help(
             "write elsewhere with `-o FILE`, look first with `-o -`, or replace the file with `--force`",
         ));
     }

@@ -109,7 +109,7 @@ pub(super) async fn run(common: &Common, command: Arguments) -> Result<u8, Failu
         Arguments::Down { which, all } => down(&common, &which.name, all),
         Arguments::Demo { .. } => Ok(()),
     });
-    done.await.map_err(|error| Failure::new(exit::FAILED, error))??;
+    done.await.map_err(Failure::failed)??;
     Ok(exit::OK)
 }
 
@@ -150,7 +150,7 @@ fn install_missing(common: &Common, spec: &Spec, printer: &Printer) -> Result<()
     let names: Vec<_> = missing.iter().map(|package| package.name).collect();
     let question = format!("A lab needs these packages on this computer: {}. Install them?", names.join(" "));
     if !ask::plainly(common, &question)? {
-        return Err(Failure::new(exit::FAILED, "nothing was installed, and no lab was created"));
+        return Err(Failure::failed("nothing was installed, and no lab was created"));
     }
     let installing = Activity::begin(printer, &format!("installing {}", names.join(" ")));
     skep_lab::install(&missing, &mut |line| installing.show(line))?;
@@ -166,9 +166,7 @@ fn ls(common: &Common) -> Result<(), Failure> {
     let printer = common.printer();
     let labs = skep_lab::list()?;
     if common.json {
-        for lab in labs {
-            printer.result(&json(&lab));
-        }
+        labs.iter().for_each(|lab| printer.result(&json(lab)));
         return Ok(());
     }
     if common.quiet {
@@ -193,17 +191,17 @@ fn ls(common: &Common) -> Result<(), Failure> {
             ]);
         }
     }
-    printer.result(&table.render(printer.stdout()));
+    printer.table(&table);
     Ok(())
 }
 
 fn ssh(name: &str, node: &str, command: &[String]) -> Result<(), Failure> {
-    let lab = find(name)?;
+    let lab = skep_lab::find(name)?.ok_or_else(|| absent(name))?;
     let mut words = lab.ssh_command(node)?;
     words.extend(command.iter().cloned());
     // Only returns if it failed.
     let error = Command::new(&words[0]).args(&words[1..]).exec();
-    Err(Failure::new(exit::FAILED, format!("{}: {error}", words[0])))
+    Err(Failure::failed(format!("{}: {error}", words[0])))
 }
 
 fn down(common: &Common, name: &str, all: bool) -> Result<(), Failure> {
@@ -220,11 +218,7 @@ fn down(common: &Common, name: &str, all: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-fn find(name: &str) -> Result<Lab, Failure> {
-    skep_lab::find(name)?.ok_or_else(|| absent(name))
-}
-
 fn absent(name: &str) -> Failure {
-    Failure::new(exit::USAGE, format!("the lab {name} does not exist"))
+    Failure::usage(format!("the lab {name} does not exist"))
         .help("`skep lab ls` lists them, `skep lab up` makes one")
 }

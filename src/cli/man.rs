@@ -9,7 +9,7 @@ use crate::run::failure::Failure;
 
 /// Writes all manual pages into a folder. Creates the folder if it does not exist.
 pub(super) fn run(folder: &Path) -> Result<u8, Failure> {
-    write(folder).map_err(|error| Failure::new(exit::FAILED, format!("{}: {error}", folder.display())))?;
+    write(folder).map_err(|error| Failure::failed(format!("{}: {error}", folder.display())))?;
     Ok(exit::OK)
 }
 

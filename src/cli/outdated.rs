@@ -10,7 +10,7 @@ use skep_exec::apply::ledger;
 use skep_stack::image::Image;
 use skep_stack::tags::NewerTags;
 use skep_stack::taken_back::{Rejected, is_rejected};
-use skep_view::report::{Cell, Level, Printer, Table, Tone, error, finding};
+use skep_view::report::{Cell, Printer, Table, Tone, error};
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
@@ -50,11 +50,8 @@ pub(super) async fn run(common: &Common, arguments: &Outdated) -> Result<u8, Fai
     let (projects, unread) = Box::pin(images::deployed(flow.connections(), &swarm, |_| true)).await;
     let versioned = &Versioned::all(&swarm, &projects);
     let ask_for_tags = async {
-        newer_tags::find(
-            &outdated::registries(&manager, flow.fleet.sessions.values().next()).await,
-            versioned,
-        )
-        .await
+        let registries = outdated::registries(&manager, flow.fleet.sessions.values().next()).await;
+        newer_tags::find(&registries, versioned).await
     };
     let (mut found, tags) =
         tokio::join!(outdated::find_with(flow.connections(), &manager, &swarm, &projects), ask_for_tags);
@@ -78,7 +75,7 @@ pub(super) async fn run(common: &Common, arguments: &Outdated) -> Result<u8, Fai
         printer
             .note(&format!("not checked, because no registry has named a digest: {}", list(&found.unpinned)));
     }
-    tags.unknown.iter().for_each(|unknown| printer.note(&finding(Level::Warning, unknown, printer.stderr())));
+    tags.unknown.iter().for_each(|unknown| printer.warn(unknown));
     found.unknown.iter().for_each(|unknown| printer.error(&error(&unknown.message, None, printer.stderr())));
     if !found.unknown.is_empty() {
         return Ok(exit::FAILED);
@@ -124,9 +121,7 @@ fn note_taken_back(printer: &Printer, rows: &[Row<'_>]) {
 }
 
 fn show(printer: &Printer, rows: &[Row<'_>]) {
-    if printer.json() {
-        return rows.iter().for_each(|row| printer.result(&serde_json::json!(row).to_string()));
-    }
+    rows.iter().for_each(|row| printer.json_line(row));
     let mut table = Table::new(&["service", "image", "newer image", "same major", "later major"]);
     for Row { service, image, newest, is_outdated, tags, .. } in rows {
         let digest = newest.filter(|_| *is_outdated).map(|digest| format!("{digest:.19}"));
@@ -134,5 +129,5 @@ fn show(printer: &Printer, rows: &[Row<'_>]) {
             .map(|text| Cell::new(text.unwrap_or_default(), Tone::Warn));
         table.row(vec![(*service).into(), (*image).into(), digest, same, later]);
     }
-    printer.result(&table.render(printer.stdout()));
+    printer.table(&table);
 }

@@ -68,7 +68,7 @@ fn overview(common: &Common, number: usize) -> Result<u8, Failure> {
     let rows = ids.iter().map(|id| Ok(Row { record: undo::read(id)? }));
     let rows = rows.collect::<Result<Vec<Row>, Failure>>()?;
     if common.json {
-        rows.iter().for_each(|row| printer.result(&row.json().to_string()));
+        rows.iter().for_each(|row| printer.json_line(row.json()));
         return Ok(exit::OK);
     }
     if rows.is_empty() {
@@ -77,7 +77,7 @@ fn overview(common: &Common, number: usize) -> Result<u8, Failure> {
     }
     let mut table = Table::new(&["run", "when", "command", "inventory", "nodes>", "ended", "changes>"]);
     rows.iter().for_each(|row| table.row(row.cells()));
-    printer.result(&table.render(printer.stdout()));
+    printer.table(&table);
     if all > rows.len() {
         printer.note(&format!("{} older runs; `skep runs -n {all}` lists all", all - rows.len()));
     }

@@ -52,17 +52,15 @@ pub(super) async fn run(common: &Common, command: &Scan) -> Result<u8, Failure> 
     let begun = Instant::now();
     let found = scan::scan(&addresses, command.port, command.timeout).await;
     let places = scan::identify_nodes(&found, command.port, nodes.as_deref().unwrap_or_default())
-        .map_err(|error| Failure::new(exit::FAILED, error).help("check the file's permissions"))?;
+        .map_err(|error| Failure::failed(error).help("check the file's permissions"))?;
     let rows: Vec<Row> = found.into_iter().zip(places).map(|(host, place)| Row { host, place }).collect();
     if common.json {
-        rows.iter().for_each(|row| printer.result(&row.json().to_string()));
+        rows.iter().for_each(|row| printer.json_line(row.json()));
         return Ok(exit::OK);
     }
     let mut table = Table::new(&["address", "name", "machine", "system", "node"]);
     rows.iter().for_each(|row| table.row(row.cells()));
-    if !rows.is_empty() {
-        printer.result(&table.render(printer.stdout()));
-    }
+    printer.table(&table);
     printer.note(&format!(
         "{} SSH, in {:.1}s",
         if rows.len() == 1 { "1 host answers".to_owned() } else { format!("{} hosts answer", rows.len()) },
@@ -80,7 +78,7 @@ fn refused(error: RangeError) -> Failure {
         RangeError::TooLarge { .. } => "name a smaller network: `skep scan 192.168.2.0/24`",
         RangeError::None => "name a network: `skep scan 192.168.2.0/24`",
     };
-    Failure::new(exit::USAGE, error).help(help)
+    Failure::usage(error).help(help)
 }
 
 fn count_addresses(number: usize) -> String {

@@ -38,7 +38,7 @@ pub(super) async fn run(common: &Common, arguments: &Ssh) -> Result<u8, Failure>
     let inventory = load_without_files(common)?;
     let node = inventory.node(&arguments.node).ok_or_else(|| {
         let names: Vec<_> = inventory.nodes.iter().map(|node| &node.name).collect();
-        Failure::new(exit::USAGE, format!("the inventory has no node {}", arguments.node))
+        Failure::usage(format!("the inventory has no node {}", arguments.node))
             .help(format!("it has {}", list(&names)))
     })?;
     if node.login.is_this_computer {
@@ -57,7 +57,7 @@ async fn attach(run: &Run<'_>, node: &Node, command: String) -> Result<u8, Failu
     let session = session.map_err(|fault| {
         Failure::told(exit::UNREACHABLE, report::fault(&[], &fault, run.common.printer().stderr()))
     })?;
-    let failed = |error| Failure::new(exit::FAILED, format!("{}: {error}", node.name));
+    let failed = |error| Failure::failed(format!("{}: {error}", node.name));
     let terminal = Terminal::take();
     let (input, output) = session
         .shell(&command, terminal.as_ref().map(|own| (&*own.kind, own.size())))

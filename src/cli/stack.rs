@@ -8,14 +8,11 @@ mod ps;
 
 pub(super) use args::Stack;
 
-use std::path::PathBuf;
-
 use skep_gate::Wish;
 
 use crate::run::commands::volume::take_back;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::stack::options::Deploy;
 use crate::run::stack::{deploy, exec, logs, remove, rollback, spread, stop, switch, volumes};
 
 pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> {
@@ -39,9 +36,4 @@ pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> 
         Stack::RecreateVolumes { stack } => volumes::run(common, &stack).await,
         Stack::Rm { stacks } => remove::run(common, &stacks).await,
     }
-}
-
-/// Deploys the web page of the demo.
-pub(super) async fn deploy_page(common: &Common, file: PathBuf) -> Result<u8, Failure> {
-    deploy::run(common, &Deploy::local("page", file)).await
 }

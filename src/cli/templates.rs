@@ -5,7 +5,6 @@ use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use skep_inventory::Loaded;
 use skep_inventory::model::Templates;
 use skep_plan::plan::templates::{TEMPLATES, Template};
 use skep_view::report::{Cell, Table, Tone};
@@ -50,7 +49,7 @@ fn named(name: &str) -> Result<&'static Template, Failure> {
             Some(meant) => format!("did you mean `{meant}`?"),
             None => format!("the templates are {}", names.join(", ")),
         };
-        Failure::new(exit::USAGE, format!("there is no template `{name}`")).help(help)
+        Failure::usage(format!("there is no template `{name}`")).help(help)
     })
 }
 
@@ -59,40 +58,29 @@ fn folder(common: &Common) -> Result<Option<PathBuf>, Failure> {
     if common.templates.is_some() || !common.inventory.exists() {
         return Ok(common.templates.clone());
     }
-    let colour = common.printer().stderr().colour;
-    let Loaded { inventory, .. } = inputs::read(&common.inventory)
-        .map_err(|diagnostics| Failure::told(exit::USAGE, diagnostics.render(colour)))?;
-    Ok(inventory.templates.folder)
+    Ok(inputs::read_quietly(common)?.templates.folder)
 }
 
 fn ls(common: &Common) -> Result<u8, Failure> {
     let own = folder(common)?.and_then(|folder| Templates::read(&folder).ok()).unwrap_or_default();
     let printer = common.printer();
-    if common.json {
-        for Template { name, about, variables, .. } in TEMPLATES {
-            let own = own.get(name).map(|own| &own.path);
-            let line =
-                serde_json::json!({ "name": name, "about": about, "variables": variables, "own": own });
-            printer.result(&line.to_string());
-        }
-        return Ok(exit::OK);
-    }
     let mut table = Table::new(&["template", "from", "writes"]);
-    for Template { name, about, .. } in TEMPLATES {
-        let from = own.get(name).map_or_else(
-            || Cell::new("skep", Tone::Dim),
-            |own| Cell::new(own.path.display().to_string(), Tone::Accent),
+    for Template { name, about, variables, .. } in TEMPLATES {
+        let own = own.get(name).map(|own| own.path.display().to_string());
+        printer.json_line(
+            serde_json::json!({ "name": name, "about": about, "variables": variables, "own": own }),
         );
+        let from = own.map_or_else(|| Cell::new("skep", Tone::Dim), |own| Cell::new(own, Tone::Accent));
         table.row(vec![Cell::from(name), from, Cell::from(about)]);
     }
-    printer.result(&table.render(printer.stdout()));
+    printer.table(&table);
     Ok(exit::OK)
 }
 
 /// Copies a template into the user's folder. Does not replace an existing file.
 fn eject(common: &Common, template: &Template) -> Result<u8, Failure> {
     let folder = folder(common)?.ok_or_else(|| {
-        Failure::new(exit::USAGE, "no folder for your templates is set").help(format!(
+        Failure::usage("no folder for your templates is set").help(format!(
             "write `templates: ./templates` into {}, or use `--templates DIR`",
             common.inventory.display()
         ))
@@ -105,9 +93,9 @@ fn eject(common: &Common, template: &Template) -> Result<u8, Failure> {
         Ok(()) => {}
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
             let help = format!("change it there; `skep templates show {}` prints skep's own", template.name);
-            return Err(Failure::new(exit::USAGE, format!("{} already exists", path.display())).help(help));
+            return Err(Failure::usage(format!("{} already exists", path.display())).help(help));
         }
-        Err(error) => return Err(Failure::new(exit::FAILED, format!("{}: {error}", path.display()))),
+        Err(error) => return Err(Failure::failed(format!("{}: {error}", path.display()))),
     }
     let printer = common.printer();
     printer.note("change it, then run `skep plan -v`, which shows the template line of each new line");

@@ -224,10 +224,8 @@ pub(super) async fn run(common: &Common, command: VolumeCommand) -> Result<u8, F
             volume::repair(common, if force { Unrepairable::Remove } else { Unrepairable::Keep }).await
         }
         VolumeCommand::Use { volume, node, empty, force } => {
-            let words: Vec<_> = [volume.clone(), node.0.clone()]
-                .into_iter()
-                .chain(empty.then(|| "--empty".to_owned()))
-                .collect();
+            let mut words = vec![volume.clone(), node.0.clone()];
+            words.extend(empty.then(|| "--empty".to_owned()));
             volume::choose(common, Choice { volume, node, is_empty: empty, force }, typed(&words, &[], force))
                 .await
         }

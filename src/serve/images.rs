@@ -91,7 +91,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
             rule: rule(policy, service),
             may_change: is_open
                 && newest.has_age(least_age, now)
-                && !is_paused(&ledger, service)
+                && !ledger.is_paused(stack, key)
                 && !service.has_open_run(),
             again: reconciler.scope.again,
         };
@@ -225,11 +225,6 @@ fn unpinned(policy: &ServePolicy, service: &Service) -> Option<String> {
 fn is_taken_back(ledger: &Ledger, service: &str, newest: &ImageRecord) -> bool {
     let rejected = ledger.rejected.get(service).and_then(|image| Image::read(image).exact_digest());
     rejected.as_ref() == Some(&newest.digest)
-}
-
-fn is_paused(ledger: &Ledger, service: &Service) -> bool {
-    let (stack, key) = stack_and_key(service);
-    ledger.is_paused(stack, key)
 }
 
 #[derive(Clone, Copy)]

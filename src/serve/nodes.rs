@@ -182,38 +182,12 @@ fn inventory(settings: &Settings, known: Vec<KnownNode>) -> Inventory {
         first_login: None,
         labels: BTreeMap::new(),
     };
-    let engine = model::Engine {
-        source: EngineSource::Keep,
-        source_is_named: false,
-        version: None,
-        hold: None,
-        repository: None,
-        proxy: Default::default(),
-        group: Vec::new(),
-        options: Default::default(),
-    };
     Inventory {
         path: settings.file_name.clone().into(),
         name: settings.cluster.clone(),
         nodes: known.into_iter().map(node).collect(),
-        engine,
-        shares: Vec::new(),
-        files: Vec::new(),
-        stacks: Vec::new(),
-        plugins: Vec::new(),
-        swarm: Default::default(),
-        projects: Default::default(),
-        accepted: Vec::new(),
-        authorities: Default::default(),
-        floating: Vec::new(),
-        firewall: None,
-        hardware: Default::default(),
-        boot: Default::default(),
-        templates: Default::default(),
-        hooks: Vec::new(),
-        backup: None,
-        serve: None,
-        notify: Default::default(),
+        engine: model::Engine { source: EngineSource::Keep, ..Default::default() },
+        ..Inventory::default()
     }
 }
 
@@ -298,10 +272,9 @@ impl NodeReader {
                 return fault;
             }
             let next_try = Instant::now() + Duration::from_secs(PAUSES[count.min(PAUSES.len() - 1)]);
-            self.refusal
-                .insert(Refusal { fault: missed.fault(), is_of_key, count: count + 1, next_try })
-                .fault
-                .clone()
+            let fault = missed.fault();
+            self.refusal = Some(Refusal { fault: fault.clone(), is_of_key, count: count + 1, next_try });
+            fault
         })
     }
 

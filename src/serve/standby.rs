@@ -57,14 +57,17 @@ pub(super) async fn duty(Installation { node, settings }: &Installation) -> Resu
             format!("http://{}/{path}", SocketAddr::new(address?.ip(), settings.policy.port)).parse().ok()
         };
         let Some((health, hook)) = url("healthz").zip(url("hook")) else { continue };
-        if skep_http::request::send(&health, Request::builder(), Vec::new())
-            .await
-            .is_ok_and(|answer| answer.status().is_success())
-        {
+        if is_healthy(&health).await == Some(true) {
             return Ok(Duty::StandsBy(other.clone(), hook));
         }
     }
     Ok(Duty::Acts)
+}
+
+/// Asks another instance for its [`health`]. None if it does not answer.
+pub(super) async fn is_healthy(url: &Uri) -> Option<bool> {
+    let answer = skep_http::request::send(url, Request::builder(), Vec::new()).await;
+    Some(answer.ok()?.status().is_success())
 }
 
 /// Returns when another node acts than `acting`, which is None for this one. After a power cut, the first may boot last.

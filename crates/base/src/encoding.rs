@@ -1,16 +1,9 @@
 //! Decodes text files as editors save them: UTF-8 with or without a byte-order mark, and UTF-16 with one.
 
-use std::fmt;
-
 /// A file has another encoding, or is not text. Holds the number of the first line that shows this.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("is not UTF-8 text (see line {0})")]
 pub struct NotText(pub usize);
-
-impl fmt::Display for NotText {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "is not UTF-8 text (see line {})", self.0)
-    }
-}
 
 /// Decodes the text of a file. The result has no byte-order mark.
 pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {

@@ -29,7 +29,7 @@ pub use super::placed::{LocalFile, Placed};
 pub use super::plugins::{Plugin, PluginKind};
 
 /// Everything that one inventory file asks for.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Inventory {
     /// The file it was read from, for messages.
     pub path: PathBuf,
@@ -206,7 +206,7 @@ impl fmt::Display for Role {
 }
 
 /// The Docker engine.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct Engine {
     /// Where it comes from.
     pub source: EngineSource,
@@ -229,12 +229,13 @@ pub struct Engine {
 }
 
 /// Where the Docker engine comes from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum EngineSource {
     /// Docker's own apt repository.
     Docker,
     /// The distribution's own packages.
+    #[default]
     Distro,
     /// The engine that is already there. skep installs none.
     Keep,

@@ -28,7 +28,7 @@ use skep_watch::{Look, Problem};
 
 use self::message::{Message, MessageKind};
 use self::request::Envelope;
-use self::rules::{HOUR, Level, MINUTE};
+use self::rules::{HOUR, MINUTE};
 use self::send::Failure;
 use self::state::{State, StateFile, outbox_name};
 
@@ -148,28 +148,14 @@ impl Notifier {
 
     /// Adds a message that is about no problem. The next steps send it, within the quiet hours and the limit of the day.
     pub fn announce(&mut self, title: String, text: String, at: Timestamp) {
-        let message = Message {
-            at: at.as_second(),
-            kind: MessageKind::News,
-            level: Level::Warning,
-            title,
-            text,
-            is_all_well: false,
-        };
-        self.state.decider.held.push(message);
+        self.state.decider.held.push(Message::notice(MessageKind::News, title, text, at));
     }
 
     /// Sends a test message to each target, and one heartbeat. It changes no state.
     pub async fn test(&mut self) -> Vec<Delivery> {
         let now = Timestamp::now();
-        let message = Message {
-            at: now.as_second(),
-            kind: MessageKind::Test,
-            level: Level::Warning,
-            title: "test message".to_owned(),
-            text: "Messages about this cluster arrive here.".to_owned(),
-            is_all_well: false,
-        };
+        let text = "Messages about this cluster arrive here.".to_owned();
+        let message = Message::notice(MessageKind::Test, "test message".to_owned(), text, now);
         let sends = join_all(self.settings.targets.iter().map(|target| self.send(target, &message, now)));
         let (results, heartbeat) = join(sends, self.beat(now)).await;
         let results = self.settings.targets.iter().zip(results);
@@ -262,12 +248,9 @@ impl Notifier {
         self.settings.targets.iter().filter_map(due).collect()
     }
 
-    fn envelope<'a>(&'a self, message: &'a Message, now: Timestamp) -> Envelope<'a> {
-        Envelope { message, cluster: &self.cluster, page: self.page.as_deref(), now }
-    }
-
     async fn send(&self, target: &Target, message: &Message, now: Timestamp) -> Result<(), Failure> {
-        send::message(target, &self.envelope(message, now)).await
+        let envelope = Envelope { message, cluster: &self.cluster, page: self.page.as_deref(), now };
+        send::message(target, &envelope).await
     }
 
     async fn beat(&self, now: Timestamp) -> Option<Delivery> {

@@ -42,12 +42,7 @@ pub struct LogRequest {
     pub lines: mpsc::Sender<Result<LogLine, String>>,
 }
 
-/// Serves the page. Never returns.
-pub async fn serve(socket: TcpListener, access: Access, feed: Feed) {
-    serve_with_metrics(socket, access, feed, watch::channel(None).1).await;
-}
-
-/// The same with the text for `/metrics`, which is None until the first check has ended.
+/// Serves the page, and never returns. `metrics` has the text for `/metrics`, or None until the first check has ended.
 pub async fn serve_with_metrics(
     socket: TcpListener,
     access: Access,
@@ -55,6 +50,6 @@ pub async fn serve_with_metrics(
     metrics: watch::Receiver<Option<String>>,
 ) {
     let gate = access::Gate::new(access, socket.local_addr().ok().map(|address| address.ip()));
-    let server = Arc::new(server::Server::new(gate, feed, metrics));
+    let server = Arc::new(server::Server { gate, streams: stream::Streams::new(feed), metrics });
     accept(socket, |stream, from| Arc::clone(&server).converse(stream, from)).await;
 }

@@ -31,6 +31,6 @@ fn json(check: &Check) -> String {
 fn unknown(id: &str) -> Failure {
     let ids: Vec<_> = CHECKS.iter().map(|check| check.id).collect();
     let meant = suggestion(id, &ids).map(|meant| format!("did you mean `{meant}`? "));
-    Failure::new(exit::USAGE, format!("there is no check `{id}`"))
+    Failure::usage(format!("there is no check `{id}`"))
         .help(format!("{}`skep audit --explain` lists all", meant.unwrap_or_default()))
 }

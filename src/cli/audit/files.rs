@@ -12,7 +12,6 @@ use skep_view::report::audit_page;
 
 use crate::cli::audit::Audit;
 use crate::run::console::shared_reporter::SharedReporter;
-use crate::run::exit;
 use crate::run::failure::Failure;
 
 /// `--since last` means the newest audit that was saved without a name.
@@ -89,7 +88,7 @@ fn folder(of_a_file: bool) -> PathBuf {
 
 fn may_be_written(option: &str, path: &Path) -> Result<(), Failure> {
     let refused = |cause: &str, help: &str| {
-        Err(Failure::new(exit::USAGE, format!("{option} {}: {cause}", path.display())).help(help))
+        Err(Failure::usage(format!("{option} {}: {cause}", path.display())).help(help))
     };
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     match () {
@@ -119,7 +118,7 @@ fn may_be_replaced(option: &str, path: &Path, mark: &str) -> Result<(), Failure>
 }
 
 fn not_written(path: &Path, error: &io::Error) -> Failure {
-    Failure::new(exit::FAILED, format!("{} cannot be written: {error}", path.display()))
+    Failure::failed(format!("{} cannot be written: {error}", path.display()))
 }
 
 fn save(path: Option<&Path>, folder: &Path, run: &str, report: &Report) -> Result<PathBuf, Failure> {
@@ -156,16 +155,14 @@ fn kept(folder: &Path) -> io::Result<Vec<PathBuf>> {
 fn earlier(path: &Path, cluster: &str, folder: &Path) -> Result<Report, Failure> {
     if is_last(path) {
         return newest(cluster, folder)?.ok_or_else(|| {
-            Failure::new(exit::USAGE, format!("no audit of {cluster} was saved in {}", folder.display()))
+            Failure::usage(format!("no audit of {cluster} was saved in {}", folder.display()))
                 .help("`skep audit --save` saves one")
         });
     }
     let report = read(path)?;
     if report.cluster != cluster {
         let message = format!("{} is an audit of {}, not of {cluster}", path.display(), report.cluster);
-        return Err(
-            Failure::new(exit::USAGE, message).help("name an audit of this cluster, or `--since last`")
-        );
+        return Err(Failure::usage(message).help("name an audit of this cluster, or `--since last`"));
     }
     Ok(report)
 }
@@ -175,9 +172,8 @@ fn is_last(path: &Path) -> bool {
 }
 
 fn newest(cluster: &str, folder: &Path) -> Result<Option<Report>, Failure> {
-    let paths = kept(folder).map_err(|error| {
-        Failure::new(exit::FAILED, format!("{} cannot be read: {error}", folder.display()))
-    })?;
+    let paths = kept(folder)
+        .map_err(|error| Failure::failed(format!("{} cannot be read: {error}", folder.display())))?;
     // An audit that cannot be read is only an error if it is newer than the newest one of this cluster.
     let mut unread = None;
     for path in paths {
@@ -192,9 +188,9 @@ fn newest(cluster: &str, folder: &Path) -> Result<Option<Report>, Failure> {
 
 fn read(path: &Path) -> Result<Report, Failure> {
     let text = fs::read_to_string(path)
-        .map_err(|error| Failure::new(exit::USAGE, format!("{} cannot be read: {error}", path.display())))?;
+        .map_err(|error| Failure::usage(format!("{} cannot be read: {error}", path.display())))?;
     Report::read(&text).map_err(|error| {
-        Failure::new(exit::USAGE, format!("{} {error}", path.display()))
+        Failure::usage(format!("{} {error}", path.display()))
             .help("name a file that this version's `skep audit --save` wrote")
     })
 }
@@ -204,6 +200,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+    use crate::run::exit;
 
     fn sample() -> Report {
         Report::read(include_str!("../../../tests/fixtures/audit/v1.json")).unwrap()

@@ -22,7 +22,7 @@ pub(super) fn run(common: &Common, command: &Audit, path: &Path) -> Result<u8, F
     let shown = path.display().to_string();
     let name = path.file_name().map_or_else(|| shown.clone(), |name| name.to_string_lossy().into_owned());
     let files = AuditFiles::of(command, &name)?;
-    let text = read(path).map_err(|error| Failure::new(exit::USAGE, format!("{shown}: {error}")))?;
+    let text = read(path).map_err(|error| Failure::usage(format!("{shown}: {error}")))?;
     let version = command.kernel_version.as_deref();
     let node = NodeName(name.clone());
     let (release, verdicts) =
@@ -47,7 +47,7 @@ fn read(path: &Path) -> std::io::Result<String> {
 }
 
 fn refused(path: &str, error: &ConfigError) -> Failure {
-    let failure = Failure::new(exit::USAGE, format!("{path}: {error}"));
+    let failure = Failure::usage(format!("{path}: {error}"));
     match error {
         ConfigError::NoVersion | ConfigError::BadVersion(_) => {
             failure.help("name the kernel's version, as in `uname -r`: --kernel-version 6.1.0")

@@ -32,20 +32,14 @@ struct Disk {
 
 pub(super) async fn run(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let flow = Workflow::without_hosts(Run::quietly(
-        common,
-        &inventory,
-        choices(common, &Default::default()),
-        Command::Status,
-    )?);
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Status)?;
+    let flow = Workflow::without_hosts(run);
     let answers = flow.connections().on_nodes(|node| flow.run.choices.includes(node), read).await;
     let (printer, mut code) = (common.printer(), exit::OK);
     for (node, answer) in answers {
         match answer {
             Ok((disks, devices)) if printer.json() => {
-                printer.result(
-                    &serde_json::json!({"node": node, "disks": disks, "devices": devices}).to_string(),
-                );
+                printer.json_line(serde_json::json!({"node": node, "disks": disks, "devices": devices}));
             }
             Ok((disks, devices)) => {
                 let listed = &inventory.hardware(&node).devices;

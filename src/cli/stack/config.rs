@@ -9,7 +9,6 @@ use skep_stack::config::config;
 use skep_stack::convert::convert;
 use skep_stack::load::load;
 use skep_stack::style;
-use skep_view::report::{Level, finding};
 
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -61,9 +60,7 @@ pub(super) fn print(common: &Common, arguments: &Config) -> Result<u8, Failure> 
     printer.result(&match arguments.format {
         _ if printer.json() => config.to_string(),
         Format::Json => format!("{config:#}"),
-        Format::Yaml => {
-            serde_saphyr::to_string(&config).map_err(|error| Failure::new(exit::FAILED, error))?
-        }
+        Format::Yaml => serde_saphyr::to_string(&config).map_err(Failure::failed)?,
     });
     Ok(exit::OK)
 }
@@ -81,16 +78,13 @@ pub(super) fn check(common: &Common, files: &Check) -> Result<u8, Failure> {
     if printer.json() {
         let found: Vec<_> =
             project.problems.iter().map(|problem| project.sources.diagnostic(problem)).collect();
-        printer.result(
-            &json!({ "good": project.is_usable(), "services": stack.services.len(), "diagnostics": found })
-                .to_string(),
+        printer.json_line(
+            json!({ "good": project.is_usable(), "services": stack.services.len(), "diagnostics": found }),
         );
         return Ok(if project.is_usable() { exit::OK } else { exit::USAGE });
     }
     told(&project, &project.problems.iter().collect::<Vec<_>>(), &printer)?;
-    for advice in advice {
-        printer.note(&finding(Level::Warning, &advice, printer.stderr()));
-    }
+    advice.iter().for_each(|advice| printer.warn(advice));
     printer.result(&format!("{}: {}, no errors", project.name, count(stack.services.len(), "service")));
     Ok(exit::OK)
 }

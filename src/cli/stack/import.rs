@@ -9,7 +9,7 @@ use skep_event::Command;
 use skep_import::stack::project::Project;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_view::report::{Level, Table, finding};
+use skep_view::report::Table;
 use skep_volumes::renames::outside;
 
 use crate::run::failure::Failure;
@@ -92,12 +92,11 @@ async fn show_unknown(common: &Common) -> Result<u8, Failure> {
     let printer = common.printer();
     let rows = rows(&Vec::from_iter(stacks.iter().copied()), &swarm, &projects);
     for (node, fault) in &faults {
-        let unknown =
-            Finding::warning_of(node, format!("its containers are not known: {fault}"), "see `skep status`");
-        printer.note(&finding(Level::Warning, &unknown, printer.stderr()));
+        let message = format!("its containers are not known: {fault}");
+        printer.warn(&Finding::warning_of(node, message, "see `skep status`"));
     }
     if printer.json() {
-        rows.iter().for_each(|row| printer.result(&serde_json::json!(row).to_string()));
+        rows.iter().for_each(|row| printer.json_line(row));
     } else if rows.is_empty() {
         printer.note(if faults.is_empty() {
             "all that runs is in stacks of the inventory"
@@ -105,7 +104,7 @@ async fn show_unknown(common: &Common) -> Result<u8, Failure> {
             "all else is in stacks of the inventory"
         });
     } else {
-        printer.result(&table(&rows).render(printer.stdout()));
+        printer.table(&table(&rows));
         if rows.iter().any(|row| row.stack.is_some()) {
             printer.note(&format!("\nnext:\n  {}", flow.run.on_this_inventory("stack import --all")));
         }

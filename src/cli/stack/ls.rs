@@ -9,7 +9,7 @@ use skep_event::Command;
 use skep_stack::compose;
 use skep_stack::health::Assessment;
 use skep_stack::health::{Condition, ServiceHealth};
-use skep_view::report::{Cell, Level, Table, Tone, finding};
+use skep_view::report::{Cell, Table, Tone};
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
@@ -58,17 +58,12 @@ pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> 
         .filter_map(|services| row(services, &outdated, &observed))
         .collect();
     let printer = common.printer();
-    match rows.is_empty() {
-        _ if printer.json() => {
-            rows.iter().for_each(|row| printer.result(&serde_json::json!(row).to_string()))
-        }
-        true => printer.note("the swarm has no stacks; `skep stack deploy NAME -c FILE` makes one"),
-        false => printer.result(&table(&rows).render(printer.stdout())),
+    rows.iter().for_each(|row| printer.json_line(row));
+    printer.table(&table(&rows));
+    if rows.is_empty() && !printer.json() {
+        printer.note("the swarm has no stacks; `skep stack deploy NAME -c FILE` makes one");
     }
-    outdated
-        .unknown
-        .iter()
-        .for_each(|unknown| printer.note(&finding(Level::Warning, unknown, printer.stderr())));
+    outdated.unknown.iter().for_each(|unknown| printer.warn(unknown));
     Ok(exit::OK)
 }
 

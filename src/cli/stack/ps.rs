@@ -95,11 +95,8 @@ fn print_tasks(mut tasks: Vec<&Task>, observed: &SwarmSnapshot, printer: &Printe
         let image = &without_digest(task.template().image());
         let since = task.since_text();
         let desired = task.desired_state();
-        if printer.json() {
-            let task = json!({ "task": name_of(task), "id": task.id(), "node": hostname_of(task), "node_name": node_of(task), "state": state.as_str(), "desired": desired.as_str(), "since": since, "image": image, "error": error });
-            printer.result(&task.to_string());
-            continue;
-        }
+        let line = json!({ "task": name_of(task), "id": task.id(), "node": hostname_of(task), "node_name": node_of(task), "state": state.as_str(), "desired": desired.as_str(), "since": since, "image": image, "error": error });
+        printer.json_line(line);
         let tone = match (state, desired) {
             _ if is_lost => Tone::Bad,
             (TaskState::Running | TaskState::Complete, _) => Tone::Good,
@@ -116,9 +113,7 @@ fn print_tasks(mut tasks: Vec<&Task>, observed: &SwarmSnapshot, printer: &Printe
             error.into(),
         ]);
     }
-    if !printer.json() {
-        printer.result(&table.render(printer.stdout()));
-    }
+    printer.table(&table);
 }
 
 /// Each container comes with its node.
@@ -126,17 +121,14 @@ fn print_containers<'c>(containers: impl Iterator<Item = (&'c str, &'c Container
     let mut table = Table::new(&["container", "node", "state", "image"]);
     for (node, container) in containers {
         let image = without_digest(container.image());
-        if printer.json() {
-            let line = json!({
-                "task": container.name(),
-                "id": container.id(),
-                "node_name": node,
-                "state": container.state().as_str(),
-                "status": container.status(),
-                "image": image,
-            });
-            printer.result(&line.to_string());
-        }
+        printer.json_line(json!({
+            "task": container.name(),
+            "id": container.id(),
+            "node_name": node,
+            "state": container.state().as_str(),
+            "status": container.status(),
+            "image": image,
+        }));
         let tone = match Activity::of(container.status()) {
             Activity::Runs => Tone::Good,
             Activity::Starts => Tone::Warn,
@@ -150,9 +142,7 @@ fn print_containers<'c>(containers: impl Iterator<Item = (&'c str, &'c Container
             image.into(),
         ]);
     }
-    if !printer.json() {
-        printer.result(&table.render(printer.stdout()));
-    }
+    printer.table(&table);
 }
 
 /// The rough time since then.

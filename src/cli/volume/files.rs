@@ -46,52 +46,39 @@ pub(super) async fn run(
 ) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
     let target = backups::target(&inventory, which.target)?;
-    let flow = Workflow::open(
-        Run::quietly(common, &inventory, choices(common, &Default::default()), Command::VolumeLs)?,
-        false,
-    )
-    .await?;
-    let done = async {
-        let failure = |refusal: Finding| Failure::failed(&refusal.message).help(refusal.help());
-        let (of, names) = (which.of.clone().map(NodeName), &[volume.to_owned()]);
-        let catalog =
-            catalog::read_for(flow.connections(), &Wanted { names, target, ..Wanted::default() }).await;
-        let volume = catalog.data_name(volume);
-        let path = path
-            .strip_prefix(&volume)
-            .filter(|rest| is_folder(&volume) && rest.starts_with('/'))
-            .unwrap_or(path);
-        let of =
-            source_of(&catalog, &Restore { of, ..Restore::default() }, &volume, None).map_err(failure)?;
-        let (route, moment) =
-            (Route { volume, on: of.clone(), of }, which.from.as_ref().map(|(_, moment)| moment));
-        let backup = Backups::new(flow.connections(), &catalog, target)
-            .choose(&route, moment, which.of.is_some())
-            .await
-            .map_err(failure)?;
-        let files =
-            restore::files(flow.connections(), &route.volume, &backup, path).await.map_err(failure)?;
-        common.printer().note(&format!(
-            "{} as it was on {} at {} ({} old)",
-            route.volume,
-            backup.repository.as_ref().map_or(&*route.of.0, |name| repository_parts(&name.0).0),
-            backup.shown_time(),
-            rough_time(backup.age(catalog.now))
-        ));
-        match purpose {
-            Use::List => {
-                list(&files, &backup.top, &common.printer());
-                Ok(())
-            }
-            Use::Write(output) => {
-                let name = Path::new(if path.is_empty() { route.volume.as_str() } else { path })
-                    .file_name()
-                    .unwrap_or_default();
-                write(flow.connections(), &backup, &files[0], &output.unwrap_or_else(|| name.into())).await
-            }
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::VolumeLs)?;
+    let flow = Workflow::open(run, false).await?;
+    let failure = |refusal: Finding| Failure::failed(&refusal.message).help(refusal.help());
+    let (of, names) = (which.of.clone().map(NodeName), &[volume.to_owned()]);
+    let catalog = catalog::read_for(flow.connections(), &Wanted { names, target, ..Wanted::default() }).await;
+    let volume = catalog.data_name(volume);
+    let path =
+        path.strip_prefix(&volume).filter(|rest| is_folder(&volume) && rest.starts_with('/')).unwrap_or(path);
+    let of = source_of(&catalog, &Restore { of, ..Restore::default() }, &volume, None).map_err(failure)?;
+    let (route, moment) =
+        (Route { volume, on: of.clone(), of }, which.from.as_ref().map(|(_, moment)| moment));
+    let backup = Backups::new(flow.connections(), &catalog, target)
+        .choose(&route, moment, which.of.is_some())
+        .await
+        .map_err(failure)?;
+    let files = restore::files(flow.connections(), &route.volume, &backup, path).await.map_err(failure)?;
+    common.printer().note(&format!(
+        "{} as it was on {} at {} ({} old)",
+        route.volume,
+        backup.repository.as_ref().map_or(&*route.of.0, |name| repository_parts(&name.0).0),
+        backup.shown_time(),
+        rough_time(backup.age(catalog.now))
+    ));
+    match purpose {
+        Use::List => list(&files, &backup.top, &common.printer()),
+        Use::Write(output) => {
+            let name = Path::new(if path.is_empty() { route.volume.as_str() } else { path })
+                .file_name()
+                .unwrap_or_default();
+            write(flow.connections(), &backup, &files[0], &output.unwrap_or_else(|| name.into())).await?;
         }
-    };
-    done.await.map(|()| exit::OK)
+    }
+    Ok(exit::OK)
 }
 
 fn list(files: &[Value], top: &str, printer: &Printer) {
@@ -102,12 +89,9 @@ fn list(files: &[Value], top: &str, printer: &Printer) {
             .and_then(|path| path.strip_prefix(top))
             .unwrap_or_default()
             .trim_start_matches('/');
-        if printer.json() {
-            printer.result(
-                &json!({"path": path, "type": file["type"], "bytes": file["size"], "changed": file["mtime"]})
-                    .to_string(),
-            );
-        }
+        printer.json_line(
+            json!({"path": path, "type": file["type"], "bytes": file["size"], "changed": file["mtime"]}),
+        );
         let changed =
             file["mtime"].as_str().and_then(|time| time.parse::<Timestamp>().ok()).unwrap_or_default();
         table.row(vec![
@@ -116,9 +100,7 @@ fn list(files: &[Value], top: &str, printer: &Printer) {
             format!("{path}{}", if file["type"] == "dir" { "/" } else { "" }).into(),
         ]);
     }
-    if !printer.json() {
-        printer.result(&table.render(printer.stdout()));
-    }
+    printer.table(&table);
 }
 
 /// The output appears only when it is whole, and never replaces anything.

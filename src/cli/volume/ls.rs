@@ -13,7 +13,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_backups::{age, shrunk};
 use skep_plan::cluster::{Finding, Obstacle};
 use skep_stack::image::{Image, without_digest};
-use skep_view::report::{Cell, Level, Table, Tone, finding};
+use skep_view::report::{Cell, Table, Tone};
 use skep_volumes::folders::{self, is_unchosen};
 use skep_volumes::listing::{Row, RowState, doubled, folders_without_backup, missed, rows};
 use skep_volumes::snapshots::Listed;
@@ -39,16 +39,14 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
     let sizes = if volume.is_some() { Sizes::No } else { Sizes::Yes };
     let mut catalog =
         catalog::read_for(flow.connections(), &Wanted { sizes, names, target, ..Wanted::default() }).await;
-    let listed = match volume {
-        Some(volume) => backups(flow.connections(), &catalog, &catalog.data_name(volume), target).await,
+    match volume {
+        Some(volume) => backups(flow.connections(), &catalog, &catalog.data_name(volume), target).await?,
         None => {
             let nodes: Vec<_> = flow.view().chosen().map(|node| node.name.clone()).collect();
             catalog::confirm_backups(flow.connections(), &mut catalog, &nodes, target).await;
             volumes(flow.connections(), &catalog);
-            Ok(())
         }
-    };
-    listed?;
+    }
     let printer = common.printer();
     let mut code = exit::OK;
     for node in flow.view().chosen().map(|node| &node.name).filter(|node| !catalog.volumes.contains_key(node))
@@ -58,12 +56,8 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
             continue;
         }
         let why = flow.fleet.unreachable.get(node).map_or("its engine does not answer", |fault| &fault.cause);
-        let unknown = Finding::of(
-            node,
-            format!("the volumes of {node} cannot be listed: {why}"),
-            "look at `skep status`",
-        );
-        printer.note(&finding(Level::Warning, &unknown, printer.stderr()));
+        let message = format!("the volumes of {node} cannot be listed: {why}");
+        printer.warn(&Finding::of(node, message, "look at `skep status`"));
         code = exit::UNREACHABLE;
     }
     Ok(code)
@@ -84,12 +78,12 @@ fn volumes(connections: Connections<'_>, catalog: &Catalog) {
             || is_unchosen(&row.volume, inventory)
     });
     if printer.json() {
-        return rows.iter().for_each(|row| printer.result(&json!(row).to_string()));
+        return rows.iter().for_each(|row| printer.json_line(row));
     }
     if rows.is_empty() {
         printer.note("the nodes have no volumes");
     } else {
-        printer.result(&table_of(&rows, connections, catalog).render(printer.stdout()));
+        printer.table(&table_of(&rows, connections, catalog));
     }
     if rows.iter().any(|row| row.state == RowState::SetAside) {
         printer.note("if you do not need the replaced files, `skep volume rm --old` frees them");
@@ -102,20 +96,15 @@ fn table_of(rows: &[Row], connections: Connections<'_>, catalog: &Catalog) -> Ta
     for row in rows {
         let name =
             if row.state == RowState::Anonymous { shortened(&row.volume, 12) } else { row.volume.clone() };
-        let bytes = row.bytes.map(small_size);
-        let cells =
-            [&row.node.0, &name, &row.services.join(", "), &bytes.unwrap_or_default()].map(Cell::from);
-        table.row(
-            [
-                &cells[..],
-                &[
-                    backup(row, catalog.now),
-                    standby(row),
-                    note(row, connections.fleet.obstacles.get(&row.node), catalog),
-                ],
-            ]
-            .concat(),
-        );
+        table.row(vec![
+            row.node.0.as_str().into(),
+            name.into(),
+            row.services.join(", ").into(),
+            row.bytes.map(small_size).unwrap_or_default().into(),
+            backup(row, catalog.now),
+            standby(row),
+            note(row, connections.fleet.obstacles.get(&row.node), catalog),
+        ]);
     }
     table
 }
@@ -154,7 +143,7 @@ fn print_warnings(connections: Connections<'_>, catalog: &Catalog) {
         .chain(old_repositories(connections))
         .chain(folders::warning(specs, connections.run.inventory))
     {
-        printer.note(&finding(Level::Warning, &warning, printer.stderr()));
+        printer.warn(&warning);
     }
     if connections.run.inventory.backup.is_none() {
         printer.note("the inventory has no `backup`, so nothing is copied");
@@ -311,11 +300,7 @@ async fn backups(
         let lacking = backups.lacking(listed);
         let is_outranked = listed.generation < newest_generation;
         let (Listed { id, time, image, .. }, (bytes, files)) = (listed, listed.contents.unzip());
-        if printer.json() {
-            printer.result(
-                &json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk, "generation": listed.generation, "lacks": lacking}).to_string(),
-            );
-        }
+        printer.json_line(json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk, "generation": listed.generation, "lacks": lacking}));
         let image = image.as_deref().unwrap_or_default();
         let has_moved = images_of_tags.get(&without_digest(image)).is_some_and(|images| images.len() > 1);
         let image = if has_moved { Image::read(image).short() } else { without_digest(image) };
@@ -339,8 +324,6 @@ async fn backups(
             ),
         ]);
     }
-    if !printer.json() {
-        printer.result(&table.render(printer.stdout()));
-    }
+    printer.table(&table);
     Ok(())
 }

@@ -50,10 +50,8 @@ pub(super) async fn follow(
     let mut inventory = Nodes::open(&reconciler.installation)?.inventory().clone();
     use_own_logins(&mut inventory);
     let common = &reconciler.common;
-    let flow = workflow(
-        reconciler,
-        Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Outdated)?,
-    );
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Outdated)?;
+    let flow = workflow(reconciler, run);
     let (projects, unread) = deployed(flow.connections(), swarm, is_named).await;
 
     let mut waits = Vec::from_iter(unread.into_iter().map(|finding| finding.message));

@@ -5,7 +5,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use hyper::Request;
 use jiff::Timestamp;
 use skep_base::atomic;
 use skep_base::words::http_url;
@@ -21,7 +20,7 @@ use tokio::time::timeout;
 
 use crate::run::commands::watch::monitor::Judgement;
 use crate::run::failure::Failure;
-use crate::serve::{Installation, RUNTIME, STATE, installed};
+use crate::serve::{Installation, RUNTIME, STATE, installed, standby};
 
 /// The file in [`RUNTIME`] with the deliveries of the last test.
 pub(in crate::serve) const TESTED: &str = "tested.json";
@@ -134,10 +133,7 @@ impl<'a> Messages<'a> {
 /// Whether the instance on another node sees a swarm with a leader. None if it does not answer.
 pub(super) async fn has_leader(node: &NodeName, inventory: &Inventory, port: u16) -> Option<bool> {
     let url = http_url(&inventory.node(node)?.address, port);
-    let answer =
-        skep_http::request::send(&format!("{url}healthz").parse().ok()?, Request::builder(), Vec::new())
-            .await;
-    Some(answer.ok()?.status().is_success())
+    standby::is_healthy(&format!("{url}healthz").parse().ok()?).await
 }
 
 /// The first that sees a leader, or else the first that answers at all.

@@ -39,6 +39,11 @@ pub(super) struct Message {
 }
 
 impl Message {
+    /// A message that is about no problem.
+    pub(super) fn notice(kind: MessageKind, title: String, text: String, at: Timestamp) -> Self {
+        Self { at: at.as_second(), kind, level: Level::Warning, title, text, is_all_well: false }
+    }
+
     /// Whether it should wake somebody.
     pub(super) fn is_urgent(&self) -> bool {
         self.level == Level::High && matches!(self.kind, MessageKind::Problem | MessageKind::Summary)

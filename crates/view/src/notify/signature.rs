@@ -57,11 +57,10 @@ impl Secrets {
 
     /// Fails with the reason if the request does not prove that it knows a secret. `now` is in Unix seconds.
     pub fn check(&self, proof: &Proof<'_>, now: i64) -> Result<(), &'static str> {
-        let mut secrets = self.0.iter().map(ExposeSecret::expose_secret);
-        if secrets.clone().any(|secret| is_signed(secret, proof) || is_named(secret, proof)) {
+        if self.0.iter().any(|secret| is_signed(secret.expose_secret(), proof) || is_named(secret, proof)) {
             return Ok(());
         }
-        if !secrets.any(|secret| is_signed_with_time(secret, proof)) {
+        if !self.0.iter().any(|secret| is_signed_with_time(secret.expose_secret(), proof)) {
             return Err("its signature or secret is missing or wrong");
         }
         match header(proof.headers, "webhook-timestamp").parse::<i64>() {
@@ -72,12 +71,8 @@ impl Secrets {
 
     /// The headers that sign a body as Standard Webhooks do.
     pub fn sign(&self, id: &str, now: i64, body: &[u8]) -> Vec<(&'static str, String)> {
-        standard_webhooks::headers(
-            &self.0.iter().map(ExposeSecret::expose_secret).collect::<Vec<_>>(),
-            id,
-            now,
-            body,
-        )
+        let secrets = Vec::from_iter(self.0.iter().map(ExposeSecret::expose_secret));
+        standard_webhooks::headers(&secrets, id, now, body)
     }
 }
 
@@ -97,13 +92,11 @@ fn is_signed(secret: &str, proof: &Proof<'_>) -> bool {
 }
 
 /// Whether the request has the secret itself, as those of GitLab and of registries do.
-fn is_named(secret: &str, proof: &Proof<'_>) -> bool {
+fn is_named(secret: &SecretString, proof: &Proof<'_>) -> bool {
     let authorization = header(proof.headers, "authorization");
     let token = authorization.split_once(' ').map_or(authorization, |(_scheme, token)| token.trim());
-    let key = Key::new(HMAC_SHA256, secret.as_bytes());
-    let right = hmac::sign(&key, secret.as_bytes());
     let sent = [header(proof.headers, "x-gitlab-token"), authorization, token, proof.in_url];
-    sent.iter().any(|sent| hmac::verify(&key, sent.as_bytes(), right.as_ref()).is_ok())
+    sent.iter().any(|sent| is_same(secret, sent.as_bytes()))
 }
 
 fn is_signed_with_time(secret: &str, proof: &Proof<'_>) -> bool {
@@ -115,9 +108,14 @@ fn is_signed_with_time(secret: &str, proof: &Proof<'_>) -> bool {
     })
 }
 
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits = (text.len() == 64).then_some(text)?;
-    (0..32).map(|at| u8::from_str_radix(digits.get(2 * at..2 * at + 2)?, 16).ok()).collect()
+pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
+    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
+}
+
+/// Compares in constant time.
+pub(crate) fn is_same(secret: &SecretString, sent: &[u8]) -> bool {
+    let key = Key::new(HMAC_SHA256, b"compare");
+    hmac::verify(&key, sent, hmac::sign(&key, secret.expose_secret().as_bytes()).as_ref()).is_ok()
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use skep_base::words::{count, list, rough_time, shortened};
 use skep_plan::cluster::Cause;
 use skep_watch::{Look, Problem, ProblemKind, Subject};
 
-use super::cases::{Case, Change, News};
+use super::cases::{Change, News};
 use super::message::{Message, MessageKind, time_of_day};
 use super::rules;
 
@@ -19,7 +19,8 @@ const MOST_NAMES: usize = 3;
 
 pub(super) fn message(news: &News<'_>, look: &Look, zone: &TimeZone) -> Message {
     let now = look.at.as_second();
-    let what = headlines(news.cases.iter().map(|case| (case.kind, &case.subject)), MOST_NAMES);
+    let subjects = news.cases.iter().map(|case| (case.kind, &case.subject));
+    let (what, over) = headlines(subjects, MOST_NAMES);
     let since = news.cases.iter().map(|case| case.since).min().unwrap_or(now).min(now);
     let began = format!("Since {}.", time_of_day(since, now, zone));
     let unsteady = "No more messages about this until it has been steady for an hour.";
@@ -43,7 +44,7 @@ pub(super) fn message(news: &News<'_>, look: &Look, zone: &TimeZone) -> Message 
             let gone = news.cases.iter().filter_map(|case| case.gone).max().unwrap_or(now);
             let lasted = rough_time(gone.saturating_sub(since).try_into().unwrap_or(0));
             let ended = format!("It ended at {}, after {lasted}.", time_of_day(gone, now, zone));
-            (MessageKind::Over, over(news), vec![ended, present(look)])
+            (MessageKind::Over, over, vec![ended, present(look)])
         }
     };
     let is_all_well =
@@ -58,10 +59,7 @@ pub(super) fn present(look: &Look) -> String {
     match problems.as_slice() {
         [] if look.is_complete => "No problem is left.".to_owned(),
         [] => "The state of the swarm is not known now.".to_owned(),
-        _ => format!(
-            "Wrong now: {}.",
-            headlines(problems.iter().map(|one| (one.kind, &one.subject)), MOST_LINES)
-        ),
+        _ => format!("Wrong now: {}.", summary(&problems)),
     }
 }
 
@@ -73,8 +71,7 @@ fn details(news: &News<'_>, times: String) -> Vec<String> {
     }
     lines.push(times);
     if !news.effects.is_empty() {
-        let effects = news.effects.iter().map(|effect| (effect.kind, &effect.subject));
-        lines.push(format!("With it: {}.", headlines(effects, MOST_LINES)));
+        lines.push(format!("With it: {}.", summary(&news.effects)));
     }
     lines.extend(remedy(&news.problems));
     // The way to bring back a service that waits for its data is not that of its node.
@@ -107,29 +104,26 @@ fn remedy(problems: &[&Problem]) -> Option<String> {
     })
 }
 
-fn over(news: &News<'_>) -> String {
-    let groups = news
-        .cases
-        .chunk_by(|one, other| phrases(one.kind, &one.subject) == phrases(other.kind, &other.subject));
-    let sentence = |group: &[Case]| {
-        let subjects: Vec<_> = group.iter().map(|case| &case.subject).collect();
-        fill(phrases(group[0].kind, subjects[0]).1, &subjects, MOST_NAMES)
-    };
-    groups.map(sentence).collect::<Vec<_>>().join("; ")
+fn summary(problems: &[&Problem]) -> String {
+    let (what, _over) = headlines(problems.iter().map(|one| (one.kind, &one.subject)), MOST_LINES);
+    what
 }
 
-/// `n2 and n3 are down; web_app does not run`. Problems of one kind must follow each other.
-fn headlines<'s>(problems: impl Iterator<Item = (ProblemKind, &'s Subject)>, most: usize) -> String {
-    let problems: Vec<_> = problems.collect();
-    let sentence = |group: &[(ProblemKind, &Subject)]| {
+/// The words for problems, such as `n2 and n3 are down; web_app does not run`, and those for their end. Problems of one kind
+/// must follow each other.
+fn headlines<'s>(
+    problems: impl Iterator<Item = (ProblemKind, &'s Subject)>,
+    most: usize,
+) -> (String, String) {
+    let problems: Vec<_> = problems.map(|(kind, subject)| (phrases(kind, subject), subject)).collect();
+    let (mut begun, mut over) = (Vec::new(), Vec::new());
+    for group in problems.chunk_by(|one, other| one.0 == other.0) {
+        let (of_problem, of_end) = group[0].0;
         let subjects: Vec<_> = group.iter().map(|(_, subject)| *subject).collect();
-        fill(phrases(group[0].0, subjects[0]).0, &subjects, most)
-    };
-    problems
-        .chunk_by(|one, other| phrases(one.0, one.1) == phrases(other.0, other.1))
-        .map(sentence)
-        .collect::<Vec<_>>()
-        .join("; ")
+        begun.push(fill(of_problem, &subjects, most));
+        over.push(fill(of_end, &subjects, most));
+    }
+    (begun.join("; "), over.join("; "))
 }
 
 /// The words for a problem and for its end. `{}` stands for the names, and `is|are` is chosen by their number.

@@ -54,11 +54,10 @@ pub(super) fn with_nodes(finding: &Finding, surface: &Surface) -> String {
 }
 
 fn render(level: Level, about: &str, message: &str, help: Option<&str>, surface: &Surface) -> String {
-    let label = match level {
+    let mut head = match level {
         Level::Error => surface.paint(Tone::Bad, "error:"),
         Level::Warning => surface.paint(Tone::Warn, "warning:"),
     };
-    let mut head = label;
     if !about.is_empty() && !names_all(message, about) {
         head.push(' ');
         head.push_str(&surface.paint(Tone::Strong, &format!("{}:", clean(about))));
@@ -95,21 +94,24 @@ fn help_lines(help: &str, surface: &Surface) -> Vec<String> {
 
 /// The line with its commands in colour. Commands are the parts between backticks.
 pub(super) fn commands(line: &str, surface: &Surface) -> String {
-    let mut painted = String::new();
-    let mut rest = line;
-    while let Some((before, command, after)) = quoted(rest) {
-        painted.push_str(before);
-        painted.push_str(&surface.paint(Tone::Accent, command));
-        rest = after;
-    }
-    painted + rest
+    let paint = |(is_command, text): (bool, &str)| {
+        if is_command { surface.paint(Tone::Accent, text) } else { text.to_owned() }
+    };
+    pieces(line).into_iter().map(paint).collect()
 }
 
-/// The text before the first quoted command, the command with its backticks, and the text after it.
-pub(super) fn quoted(text: &str) -> Option<(&str, &str, &str)> {
-    let start = text.find('`')?;
-    let end = start + 2 + text[start + 1..].find('`')?;
-    Some((&text[..start], &text[start..end], &text[end..]))
+/// Splits a text around its commands. Each piece comes with whether it is a command, which keeps its backticks.
+pub(super) fn pieces(mut text: &str) -> Vec<(bool, &str)> {
+    let mut pieces = Vec::new();
+    while let Some(start) = text.find('`')
+        && let Some(length) = text[start + 1..].find('`')
+    {
+        let end = start + length + 2;
+        pieces.extend([(false, &text[..start]), (true, &text[start..end])]);
+        text = &text[end..];
+    }
+    pieces.push((false, text));
+    pieces
 }
 
 #[cfg(test)]

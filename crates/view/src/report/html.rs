@@ -11,7 +11,7 @@ use skep_agent::mask::masked;
 use skep_plan::cluster::{Obstacle, Severity};
 
 use super::audits::{Style, style};
-use super::errors::quoted;
+use super::errors::pieces;
 use super::text::printable;
 
 /// Templates that escape every value. They can import `text` and `sign` from `macros`.
@@ -76,18 +76,9 @@ pub(super) struct Span {
 
 /// Splits a text. The parts between backticks become code.
 pub(super) fn spans(text: &str) -> Vec<Span> {
-    let mut spans = Vec::new();
-    let mut add = |code, text: &str| {
-        if !text.is_empty() {
-            spans.push(Span { code, text: text.to_owned() });
-        }
+    let span = |(code, text): (bool, &str)| Span {
+        code,
+        text: if code { text.trim_matches('`') } else { text }.to_owned(),
     };
-    let mut rest = text;
-    while let Some((before, command, after)) = quoted(rest) {
-        add(false, before);
-        add(true, command.trim_matches('`'));
-        rest = after;
-    }
-    add(false, rest);
-    spans
+    pieces(text).into_iter().map(span).filter(|span| !span.text.is_empty()).collect()
 }

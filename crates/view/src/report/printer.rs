@@ -5,7 +5,12 @@
 
 use std::io::{self, IsTerminal, Write};
 
+use serde::Serialize;
+use skep_plan::cluster::Finding;
+
+use super::errors::{Level, finding};
 use super::surface::Surface;
+use super::table::Table;
 use super::text::printable_with_layout;
 use crate::wrap::fitted;
 
@@ -74,8 +79,9 @@ impl Printer {
         Self { verbosity, json, live, stdout: surface(stdout), stderr: surface(stderr) }
     }
 
-    /// A printer of plain text without a terminal, for tests and logs.
-    pub fn plain(verbosity: Verbosity) -> Self {
+    /// A printer of plain text without a terminal.
+    #[cfg(test)]
+    pub(super) fn plain(verbosity: Verbosity) -> Self {
         Self::decide(verbosity, false, Stream::default(), Stream::default(), |name| {
             (name == "LANG").then(|| "C.UTF-8".to_owned())
         })
@@ -124,6 +130,20 @@ impl Printer {
         write_line(&mut io::stdout().lock(), text);
     }
 
+    /// Prints a result for programs as one line. Prints nothing without [`Self::json`].
+    pub fn json_line(&self, value: impl Serialize) {
+        if self.json {
+            self.result(&serde_json::json!(value).to_string());
+        }
+    }
+
+    /// Prints a result for people. Prints nothing with [`Self::json`], or if the table has no rows.
+    pub fn table(&self, table: &Table<'_>) {
+        if !self.json {
+            self.result(&table.render(&self.stdout));
+        }
+    }
+
     /// Prints something that the user should know but did not ask for. Prints nothing with [`Verbosity::Quiet`].
     pub fn note(&self, text: &str) {
         if self.verbosity > Verbosity::Quiet {
@@ -131,9 +151,9 @@ impl Printer {
         }
     }
 
-    /// Another name of [`Self::note`].
-    pub fn remark(&self, text: &str) {
-        self.note(text);
+    /// Prints a warning as a [note](Self::note).
+    pub fn warn(&self, warning: &Finding) {
+        self.note(&finding(Level::Warning, warning, &self.stderr));
     }
 
     /// Prints an error, at every verbosity. Long lines break between words.

@@ -23,7 +23,7 @@ pub(super) fn lines(event: &Event, nodes: &Nodes, out: &Surface, err: &Surface) 
         Event::StackPlanned { plan } if nodes.plan_is_result => {
             (vec![], Some(PlanText::of(plan.clone()).whole(nodes, out)))
         }
-        Event::StackPlanned { plan } => (stack::problems(plan, err), None),
+        Event::StackPlanned { plan } => (findings(Level::Error, &plan.problems, err), None),
         Event::ServiceFailed { service, cause, log } => (vec![stack::failed(service, cause, log, err)], None),
         Event::Finished { summary } if summary.exit_code != 0 => {
             (summary::failures(summary, nodes, err), None)

@@ -49,8 +49,7 @@ impl Goal {
         match (undoes, command) {
             (Some(_), _) => Self::Undo,
             (None, Command::Status | Command::Audit) => Self::Inventory,
-            (None, Command::NodeReplace) => Self::Rescue,
-            (None, Command::NodeLost) => Self::Rescue,
+            (None, Command::NodeReplace | Command::NodeLost) => Self::Rescue,
             _ if command.follows_inventory() => Self::Inventory,
             _ => Self::Command,
         }

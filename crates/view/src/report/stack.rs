@@ -22,7 +22,6 @@ use skep_stack::taken_back::{BACKED_UP, WAY_BACK};
 use skep_stack::sync::services::{DELETED, WRITTEN};
 
 use super::diff;
-use super::errors::{Level, findings};
 use super::excerpts::excerpts;
 use super::surface::{Surface, Tone};
 use super::text::{clean, duration, pad};
@@ -137,11 +136,6 @@ fn item(tone: Tone, verb: &str, what: &str, surface: &Surface) -> String {
     const INDENT: &str = "\n          ";
     let room = surface.width.map(|width| width.saturating_sub(INDENT.len() - 1));
     format!("  {}  {}", surface.paint(tone, verb), wrapped(&clean(what), room).join(INDENT))
-}
-
-/// The errors that prevent a deployment.
-pub(super) fn problems(plan: &StackPlan, surface: &Surface) -> Vec<String> {
-    findings(Level::Error, &plan.problems, surface)
 }
 
 /// What happens to a Compose project apart from its services.

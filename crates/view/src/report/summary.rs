@@ -15,7 +15,7 @@ use super::plan::changes;
 use super::seen::Nodes;
 use super::surface::{Surface, Tone};
 use super::table::{Cell, Table};
-use super::text::{clean, duration};
+use super::text::{clean, duration, grouped_in_order};
 
 /// If there are more nodes than this, those with nothing to do are only counted.
 const QUIET_NODES: usize = 10;
@@ -79,7 +79,9 @@ pub(super) fn of_stacks(summary: &Summary, stacks: &StackResults, surface: &Surf
 }
 
 fn nodes_table(summary: &Summary, details: &Details, surface: &Surface) -> String {
-    let (shown, hidden) = shown(summary);
+    let few = summary.nodes.len() <= QUIET_NODES;
+    let shown: Vec<_> = summary.nodes.iter().filter(|node| few || node.outcome != Outcome::Ok).collect();
+    let hidden = summary.nodes.len() - shown.len();
     let mut table = Table::new(&["node", "", "outcome", "changed>", "time>"]);
     for node in shown {
         table.row(row(node, details, surface));
@@ -93,27 +95,13 @@ fn nodes_table(summary: &Summary, details: &Details, surface: &Surface) -> Strin
 
 /// The total time of each phase. None if there is only one, because it took as long as the run.
 fn times(phases: &[(PhaseName, u64)]) -> Option<String> {
-    let mut sums: Vec<(PhaseName, u64)> = Vec::new();
-    for &(phase, ms) in phases {
-        match sums.iter_mut().find(|(known, _)| *known == phase) {
-            Some((_, sum)) => *sum += ms,
-            None => sums.push((phase, ms)),
-        }
-    }
-    let each: Vec<_> = sums.iter().map(|(phase, ms)| format!("{phase} {}", duration(*ms))).collect();
+    let total = |(phase, times): (PhaseName, Vec<u64>)| format!("{phase} {}", duration(times.iter().sum()));
+    let each: Vec<_> = grouped_in_order(phases.iter().copied()).into_iter().map(total).collect();
     (each.len() > 1).then(|| each.join(", "))
 }
 
 fn worth_telling(node: &NodeSummary) -> bool {
     node.changed > 0 || matches!(node.outcome, Outcome::Changed | Outcome::Stopped | Outcome::Failed { .. })
-}
-
-/// The nodes to list, and how many are left out. If there are many nodes, those with nothing to do are left out.
-fn shown(summary: &Summary) -> (Vec<&NodeSummary>, usize) {
-    let few = summary.nodes.len() <= QUIET_NODES;
-    let shown: Vec<_> = summary.nodes.iter().filter(|node| few || node.outcome != Outcome::Ok).collect();
-    let hidden = summary.nodes.len() - shown.len();
-    (shown, hidden)
 }
 
 fn row(node: &NodeSummary, Details { obstacles, incomplete, .. }: &Details, surface: &Surface) -> Vec<Cell> {
@@ -202,14 +190,10 @@ fn fold<'a>(
     faults: impl Iterator<Item = (&'a NodeName, &'a Fault)>,
     surface: &Surface,
 ) -> Vec<String> {
-    let mut folded: Vec<(&Fault, Vec<NodeName>)> = vec![];
-    for (node, fault) in faults {
-        match folded.iter_mut().find(|(known, nodes)| words(known, &nodes[0]) == words(fault, node)) {
-            Some((_, nodes)) => nodes.push(node.clone()),
-            None => folded.push((fault, vec![node.clone()])),
-        }
-    }
-    let block = |(fault, nodes): (&Fault, Vec<NodeName>)| {
+    let folded = grouped_in_order(faults.map(|(node, fault)| (words(fault, node), (node.clone(), fault))));
+    let block = |(_, same): (_, Vec<(NodeName, &Fault)>)| {
+        let fault = same[0].1;
+        let nodes = Vec::from_iter(same.into_iter().map(|(node, _)| node));
         if nodes.len() > 1 && fault.what == nodes[0].0 {
             let help = fault.help.as_deref().unwrap_or_default();
             return finding(level, &Finding::new(&nodes, &fault.cause, help), surface);

@@ -1,4 +1,4 @@
-//! Cleans, cuts and pads text, and formats times, sizes and lists of names.
+//! Cleans, cuts, pads and groups text, and formats times, sizes and lists of names.
 
 use std::time::Duration;
 
@@ -112,6 +112,18 @@ pub(super) fn names(nodes: &[NodeName], surface: &Surface) -> String {
         }
     }
     parts.join(" ")
+}
+
+/// The values by their keys, in the order in which the keys first appear.
+pub(super) fn grouped_in_order<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(known, _)| *known == key) {
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
+        }
+    }
+    groups
 }
 
 /// Whether `next` is `previous` counted up by one: `n9` and `n10`, `pi-09` and `pi-10`.

@@ -9,7 +9,8 @@ use jiff::Timestamp;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::login::Logins;
-use super::token::{Token, is_same};
+use super::token::Token;
+use crate::notify::signature::{header, is_same};
 
 /// Who may see the page.
 pub enum Access {
@@ -162,7 +163,7 @@ impl TrustedProxy {
 
 impl Visit<'_> {
     fn header(&self, name: &str) -> &str {
-        self.head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().trim()
+        header(&self.head.headers, name)
     }
 
     pub(super) fn wants_metrics(&self) -> bool {

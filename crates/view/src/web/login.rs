@@ -11,7 +11,7 @@ use secrecy::{ExposeSecret, SecretString};
 use skep_agent::host::hex;
 use tokio::sync::Mutex;
 
-use super::token::is_same;
+use crate::notify::signature::{from_hex, is_same};
 
 const COOKIE: &str = "skep_login";
 /// How long a login lasts after the last request, in seconds.
@@ -57,10 +57,6 @@ impl Hash {
         scrypt::scrypt(password.expose_secret().as_bytes(), &self.salt, &self.cost, &mut hash).is_ok()
             && is_same(&self.hash, hex(&hash).as_bytes())
     }
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
 }
 
 impl Logins {

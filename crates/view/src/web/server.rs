@@ -18,7 +18,6 @@ use tokio::net::TcpStream;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
-use super::Feed;
 use super::access::{Decision, Gate, Visit};
 use super::login::Logins;
 use super::stream::Streams;
@@ -37,16 +36,12 @@ const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
 type Reply = Response<UnsyncBoxBody<Bytes, Infallible>>;
 
 pub(super) struct Server {
-    gate: Gate,
-    streams: Arc<Streams>,
-    metrics: watch::Receiver<Option<String>>,
+    pub(super) gate: Gate,
+    pub(super) streams: Arc<Streams>,
+    pub(super) metrics: watch::Receiver<Option<String>>,
 }
 
 impl Server {
-    pub(super) fn new(gate: Gate, feed: Feed, metrics: watch::Receiver<Option<String>>) -> Self {
-        Self { gate, streams: Streams::new(feed), metrics }
-    }
-
     pub(super) async fn converse(self: Arc<Self>, stream: TcpStream, from: IpAddr) {
         let progress = Arc::new(Notify::new());
         let service = service_fn(async |request| {

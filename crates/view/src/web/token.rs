@@ -2,10 +2,11 @@
 
 use std::net::SocketAddr;
 
-use ring::hmac::{self, HMAC_SHA256, Key};
 use ring::rand::{SecureRandom, SystemRandom};
 use secrecy::{ExposeSecret, SecretString};
 use skep_agent::host::hex;
+
+use crate::notify::signature::is_same;
 
 /// 256 random bits. They are the path of the page, and not a cookie, because browsers send cookies to all ports.
 #[derive(Debug, Clone)]
@@ -45,10 +46,4 @@ impl Default for Token {
     fn default() -> Self {
         Self::new()
     }
-}
-
-/// Compares in constant time.
-pub(super) fn is_same(secret: &SecretString, sent: &[u8]) -> bool {
-    let key = Key::new(HMAC_SHA256, b"compare");
-    hmac::verify(&key, sent, hmac::sign(&key, secret.expose_secret().as_bytes()).as_ref()).is_ok()
 }

@@ -38,7 +38,8 @@ impl Server {
         let copy = socket.try_clone().unwrap();
         copy.set_nonblocking(true).unwrap();
         runtime.spawn(async {
-            web::serve(tokio::net::TcpListener::from_std(copy).unwrap(), access, feed).await
+            let socket = tokio::net::TcpListener::from_std(copy).unwrap();
+            web::serve_with_metrics(socket, access, feed, watch::channel(None).1).await
         });
         let address = socket.local_addr().unwrap();
         Self { address, socket, runtime, overviews: overviews.0, viewers: viewers.1, logs: logs.1 }

@@ -24,22 +24,14 @@ const LAST_DAYS_MS: i64 = 14 * 86_400_000;
 
 pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
     let usage = input.meter.usage(name);
-    let backups = input.view.hosts.get(name).and_then(|host| host.facts.backup.as_deref());
+    let host = input.view.hosts.get(name);
+    let backups = host.and_then(|host| host.facts.backup.as_deref());
     let now = input.at.as_second().unsigned_abs();
     let found = [
         frozen(input, name).map(|finding| (ProblemKind::NodeDown, finding)),
-        input
-            .view
-            .hosts
-            .get(name)
-            .and_then(|host| skep_plan::plan::firewall::stopped(name, host))
+        host.and_then(|host| skep_plan::plan::firewall::stopped(name, host))
             .map(|finding| (ProblemKind::FirewallOff, finding)),
-        input
-            .view
-            .hosts
-            .get(name)
-            .and_then(|host| causes::kept_ports(name, host))
-            .map(|it| (ProblemKind::NoTask, it)),
+        host.and_then(|host| causes::kept_ports(name, host)).map(|it| (ProblemKind::NoTask, it)),
         failing_board(input.view, name),
         failed_disk(input, name).map(|finding| (ProblemKind::DiskFailed, finding)),
         usage.and_then(|usage| full_disk(input.view, usage, name)),

@@ -38,6 +38,8 @@ pub fn standbys(view: &ClusterView<'_>, swarm: &SwarmSnapshot, at: Timestamp) ->
 pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &SwarmSnapshot) {
     use ProblemKind::{Crashes, DeployFailed, NoTask, NodeDown, RolledBack, UpdateFailed};
     let Some(catalog) = &catalog(input.view, swarm, input.at) else { return };
+    let way_back =
+        |name: &str| way_before_update(catalog, input.ledger, &stack_of(name, input.view, swarm)?, name);
     for problem in problems.iter_mut().filter(|problem| !problem.waits_for_data()) {
         let way = match (problem.kind, &problem.subject) {
             (NodeDown, Subject::Node(node))
@@ -48,16 +50,12 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, swarm: &Sw
                     Some(format!("if it is lost, `skep node lost {node}` gives its work to the others"))
                 })
             }
-            (DeployFailed | UpdateFailed | RolledBack | Crashes, Subject::Service(name)) => {
-                stack_of(name, input.view, swarm)
-                    .and_then(|stack| way_before_update(catalog, input.ledger, &stack, name))
-            }
+            (DeployFailed | UpdateFailed | RolledBack | Crashes, Subject::Service(name)) => way_back(name),
             // A container of a project that keeps crashing counts as one that does not run.
             (NoTask, Subject::Service(name))
                 if swarm.service(name).is_none() && problem.finding.nodes.is_empty() =>
             {
-                stack_of(name, input.view, swarm)
-                    .and_then(|stack| way_before_update(catalog, input.ledger, &stack, name))
+                way_back(name)
             }
             (DeployFailed, Subject::Swarm) => way_after_commit(catalog, input.ledger),
             _ => None,

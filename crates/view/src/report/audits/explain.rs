@@ -1,8 +1,6 @@
 //! `skep audit --explain`: explains a check.
 
-use std::collections::BTreeMap;
-
-use skep_audit::{Check, Family};
+use skep_audit::Check;
 use skep_plan::rules::grouped;
 
 use crate::report::surface::{Surface, Tone};
@@ -28,7 +26,8 @@ pub fn explanation(check: &Check, surface: &Surface) -> String {
 
 /// Lists checks by family.
 pub fn list(checks: &[&Check], surface: &Surface) -> String {
-    let blocks = families(checks).into_iter().map(|(family, checks)| {
+    let families = grouped(checks.iter().map(|check| (check.family, *check)));
+    let blocks = families.into_iter().map(|(family, checks)| {
         let mut table = Table::new(&["", "title"]);
         checks
             .iter()
@@ -41,8 +40,4 @@ pub fn list(checks: &[&Check], surface: &Surface) -> String {
             .join("\n")
     });
     blocks.collect::<Vec<_>>().join("\n\n")
-}
-
-fn families<'a>(checks: &[&'a Check]) -> BTreeMap<Family, Vec<&'a Check>> {
-    grouped(checks.iter().map(|check| (check.family, *check)))
 }

@@ -8,7 +8,7 @@ use skep_inventory::model::NodeName;
 use super::{style, wrapped};
 use crate::report::surface::{Surface, Tone};
 use crate::report::table::{Cell, Table};
-use crate::report::text::clean;
+use crate::report::text::{clean, grouped_in_order};
 
 /// Maximum number of pairs that are shown without `-v`.
 const MANY: usize = 30;
@@ -116,32 +116,28 @@ impl<'a> Grid<'a> {
 
     /// Why ports are not open. Each cause appears once, with the ports and pairs that share it.
     fn causes(&self, shown: &[&PairResults<'_>], surface: &Surface) -> Vec<String> {
-        let mut causes: Vec<(&str, Vec<String>)> = Vec::new();
-        for one in shown.iter().flat_map(|pair| self.ports.iter().filter_map(|port| pair.tries.get(port))) {
-            let (TryResult::Blocked(cause) | TryResult::Untried(cause)) = &one.result else { continue };
-            let what = format!("{}-{} {}/{}", clean(&one.from.0), clean(&one.to.0), one.port, one.protocol);
-            match causes.iter_mut().find(|(known, _)| known == cause) {
-                Some((_, whats)) => whats.push(what),
-                None => causes.push((cause, vec![what])),
+        let tries = shown.iter().flat_map(|pair| self.ports.iter().filter_map(|port| pair.tries.get(port)));
+        let failed = tries.filter_map(|one| {
+            let (TryResult::Blocked(cause) | TryResult::Untried(cause)) = &one.result else { return None };
+            Some((
+                cause,
+                format!("{}-{} {}/{}", clean(&one.from.0), clean(&one.to.0), one.port, one.protocol),
+            ))
+        });
+        let room = surface.width.map(|width| width.saturating_sub(4));
+        let mut lines = Vec::new();
+        for (cause, whats) in grouped_in_order(failed) {
+            let mut text = format!("{}: {}", clean(cause), whats[..whats.len().min(3)].join(", "));
+            if whats.len() > 3 {
+                text += &format!(" {} {} more", surface.symbols().ellipsis, whats.len() - 3);
+            }
+            for (at, line) in wrapped(&text, room).iter().enumerate() {
+                lines.push(
+                    surface.paint(Tone::Dim, &format!("{}{line}", if at == 0 { "  " } else { "    " })),
+                );
             }
         }
-        let sign = surface.symbols().ellipsis;
-        let told = |(cause, whats): &(&str, Vec<String>)| {
-            let more =
-                if whats.len() > 3 { format!(" {sign} {} more", whats.len() - 3) } else { String::new() };
-            let whats = whats.iter().take(3).cloned().collect::<Vec<_>>().join(", ");
-            wrapped(
-                &format!("{}: {whats}{more}", clean(cause)),
-                surface.width.map(|width| width.saturating_sub(4)),
-            )
-        };
-        let lines = causes.iter().flat_map(|cause| {
-            told(cause)
-                .into_iter()
-                .enumerate()
-                .map(|(at, line)| format!("{}{line}", if at == 0 { "  " } else { "    " }))
-        });
-        lines.map(|line| surface.paint(Tone::Dim, &line)).collect()
+        lines
     }
 }
 
