@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use skep_agent::marks::ABSENT;
-use skep_agent::resource::{Key, Observed, file};
 use skep_inventory::model::NodeName;
 
 pub use self::loss::{Comeback, Loss, Replacement};
@@ -34,12 +33,7 @@ impl Absent {
 
     /// The note of one host.
     pub fn on(host: &Host) -> Self {
-        match host.observed.get(&Key::File(ABSENT.into())) {
-            Some(Ok(Observed::File(file::Observed::File(file)))) => {
-                Self::read(file.text.as_deref().unwrap_or_default())
-            }
-            _ => Self::default(),
-        }
+        Self::read(&host.text(ABSENT).unwrap_or_default())
     }
 
     /// Reads the text of a note. A damaged one counts as empty, so that those of the other nodes decide.

@@ -23,8 +23,7 @@ pub fn is_away(availability: Availability, labels: &BTreeMap<String, String>) ->
 
 /// The nodes that are away, if this host is a manager.
 pub fn known_to(host: &Host) -> impl Iterator<Item = NodeName> {
-    let cluster = host.engine().and_then(|engine| engine.swarm.cluster.as_ref());
-    let records = cluster.into_iter().flat_map(|cluster| cluster.nodes.iter().flatten());
+    let records = host.records().into_iter().flatten();
     records
         .filter(|record| is_away(record.availability, &record.labels))
         .filter_map(labelled_name)
@@ -34,12 +33,7 @@ pub fn known_to(host: &Host) -> impl Iterator<Item = NodeName> {
 
 /// The nodes that are away. If no manager lists the members, the notes of the hosts know them.
 pub fn all(view: &ClusterView<'_>) -> BTreeSet<NodeName> {
-    let lists_members = |host: &Host| {
-        host.engine()
-            .and_then(|engine| engine.swarm.cluster.as_ref())
-            .is_some_and(|cluster| cluster.nodes.is_ok())
-    };
-    if view.hosts.values().any(lists_members) {
+    if view.hosts.values().any(|host| host.records().is_some()) {
         return view.hosts.values().flat_map(known_to).collect();
     }
     Absent::of(view).away

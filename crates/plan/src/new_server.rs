@@ -99,9 +99,7 @@ impl Unexported<'_> {
 
 fn lacks(host: &Host, share: &Share) -> bool {
     let Some(observed) = host.exports() else { return false };
-    folder(host, share).is_none()
-        && !writes(observed, &share.path)
-        && observed.other.iter().all(|other| other.entry.path != share.path)
+    folder(host, share).is_none() && !is_written(observed, &share.path)
 }
 
 /// Where a host exports a share because of skep.
@@ -112,6 +110,11 @@ fn folder(host: &Host, share: &Share) -> Option<PathBuf> {
         return Some(share.path.clone());
     }
     named.into_iter().find(|(name, _)| *name == share.name).map(|(_, path)| path)
+}
+
+/// Whether any exports file of a host has this folder.
+pub(crate) fn is_written(observed: &exports::Observed, path: &Path) -> bool {
+    writes(observed, path) || observed.other.iter().any(|other| other.entry.path == path)
 }
 
 fn writes(observed: &exports::Observed, path: &Path) -> bool {

@@ -77,7 +77,7 @@ impl<'a> MemberSettings<'a> {
         let is_member = |(node, host): &(&Node, &Host)| match membership.standing(&node.name) {
             NodeStanding::Member { .. } => true,
             NodeStanding::Foreign { .. } | NodeStanding::CutOff { .. } => false,
-            _ => has_joined(host),
+            _ => host.has_joined(),
         };
         let members = view.seen().filter(is_member).map(|(_, host)| host);
         Self::read(members.collect(), membership.ours.as_ref().map(|ours| &ours.cluster))
@@ -137,7 +137,7 @@ impl<'a> MemberSettings<'a> {
         let advertised =
             host.engine().and_then(|engine| advertise::held(&engine.swarm.node_addr, &host.facts.network));
         let address = advertised.or_else(|| self.address(node, host).ok())?;
-        let (control_port, data_path) = if has_joined(host) {
+        let (control_port, data_path) = if host.has_joined() {
             (own(host).control_port, own(host).data_path)
         } else {
             (self.control_port, self.data_path_of(node, host))
@@ -156,7 +156,7 @@ impl<'a> MemberSettings<'a> {
 
     /// The error if a member has joined without the data path of the others.
     pub fn lacks_data_path(&self, node: &Node, host: &Host) -> Option<Finding> {
-        if !has_joined(host) || own(host).data_path.is_some() {
+        if !host.has_joined() || own(host).data_path.is_some() {
             return None;
         }
         let network = self.data_path.as_ref()?;
@@ -230,10 +230,6 @@ pub fn lost_data_path(node: &NodeName, host: &Host, of_backup: &MemberNetwork) -
 
 fn own(host: &Host) -> &MemberNetwork {
     &host.facts.surroundings.hardware.member
-}
-
-fn has_joined(host: &Host) -> bool {
-    !host.facts.swarm_files.certificate.is_empty()
 }
 
 /// The subnets of a bridge, unless its engine may have taken them from its pools.

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use skep_agent::facts::engine::Running;
-use skep_agent::facts::{Engine, Facts};
+use skep_agent::facts::{Engine, Facts, SwarmNode};
 use skep_agent::host::Fault;
-use skep_agent::resource::{Key, Observed, boot, exports, file, own_unit, packages, unit};
+use skep_agent::resource::{Key, Observed, boot, exports, file, own_unit, packages, unit, wizard};
 use skep_docker::MemberState;
 use skep_inventory::model::NodeName;
 
@@ -59,6 +59,10 @@ impl Host {
         if let Observed::Boot(boot) = self.state(&Key::Boot(boot::Key::Running))? { Some(boot) } else { None }
     }
 
+    pub(crate) fn wizard(&self) -> Option<&wizard::Observed> {
+        if let Observed::Wizard(wizard) = self.state(&Key::Wizard(()))? { Some(wizard) } else { None }
+    }
+
     /// All answers of dpkg.
     pub fn packages(&self) -> impl Iterator<Item = &packages::Observed> {
         let states = self.observed.values().flatten();
@@ -76,10 +80,19 @@ impl Host {
         if let Engine::Running(running) = &self.facts.engine { Some(running) } else { None }
     }
 
+    /// The members of its swarm. None unless it is a manager with a leader.
+    pub(crate) fn records(&self) -> Option<&[SwarmNode]> {
+        self.engine()?.swarm.cluster.as_ref()?.nodes.as_deref().ok()
+    }
+
+    /// Whether it has the certificate of a member of any swarm.
+    pub(crate) fn has_joined(&self) -> bool {
+        !self.facts.swarm_files.certificate.is_empty()
+    }
+
     /// The nodes of which its swarm has only records that are down. Empty unless it is a manager with a leader.
     pub fn members_that_are_down(&self) -> Vec<NodeName> {
-        let cluster = self.engine().and_then(|engine| engine.swarm.cluster.as_ref());
-        let records = cluster.and_then(|cluster| cluster.nodes.as_deref().ok()).unwrap_or_default();
+        let records = self.records().unwrap_or_default();
         let is_down = |name: &NodeName| {
             records
                 .iter()

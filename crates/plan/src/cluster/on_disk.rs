@@ -33,7 +33,7 @@ impl OnDisk {
     /// Reads the membership. None if the host has no readable certificate.
     pub fn read(host: &Host) -> Option<Self> {
         let files = &host.facts.swarm_files;
-        if files.certificate.is_empty() {
+        if !host.has_joined() {
             return None;
         }
         let certificate = Certificate::parse(&files.certificate).ok()?;

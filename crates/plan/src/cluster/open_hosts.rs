@@ -1,6 +1,5 @@
 //! Finds hosts that anybody can enter: those with the password of an image, or with a console that asks for none.
 
-use skep_agent::resource::{Key, Observed, wizard};
 use skep_inventory::model::{Node, NodeName};
 
 use crate::cluster::{ClusterView, Finding, Host};
@@ -67,10 +66,7 @@ pub fn needs_keys(view: &ClusterView<'_>, node: &NodeName) -> bool {
 
 impl<'a> OpenHost<'a> {
     fn of(view: &ClusterView<'_>, node: &'a Node, host: &Host) -> Option<Self> {
-        let wizard: Option<&wizard::Observed> = match host.observed.get(&Key::Wizard(())) {
-            Some(Ok(Observed::Wizard(wizard))) => Some(wizard),
-            _ => None,
-        };
+        let wizard = host.wizard();
         let open = Self {
             node,
             login: view.password_logins.get(&node.name).copied(),
@@ -78,7 +74,7 @@ impl<'a> OpenHost<'a> {
             console: wizard.is_some_and(|wizard| !wizard.autologin.is_empty() || !wizard.open.is_empty()),
             is_left_by_wizard: wizard
                 .is_some_and(|wizard| wizard.autologin.is_empty() && !wizard.open.is_empty()),
-            keeps_name: !host.facts.swarm_files.certificate.is_empty(),
+            keeps_name: host.has_joined(),
         };
         (open.has_known_password() || open.marker || open.console).then_some(open)
     }
@@ -153,6 +149,7 @@ impl<'a> OpenHost<'a> {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::resource::{Key, Observed, wizard};
     use skep_inventory::SecretSource;
 
     use super::PasswordLogin::{Armbian, Chosen, OtherImage};

@@ -88,10 +88,7 @@ pub fn hand_over(view: &ClusterView<'_>, reassignment: &Reassignment) -> Plan {
 
 /// Lets these hosts forget their swarm. Its files stay beside their old place.
 pub fn set_aside(view: &ClusterView<'_>, which: impl Fn(&NodeName) -> bool) -> Plan {
-    let members = view
-        .hosts
-        .iter()
-        .filter(|(node, host)| which(node) && !host.facts.swarm_files.certificate.is_empty());
+    let members = view.hosts.iter().filter(|(node, host)| which(node) && host.has_joined());
     let steps = members.map(|(node, host)| {
         Step::swarm(node, SwarmAction::SetAside { root: host.facts.swarm_files.data_directory().to_owned() })
     });

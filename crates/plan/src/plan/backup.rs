@@ -243,8 +243,7 @@ fn restore(
 /// Whether a host is in no swarm, or in one that has removed it.
 fn is_newcomer(view: &ClusterView<'_>, node: &NodeName) -> bool {
     let standing = view.membership().standing(node);
-    view.hosts[node].facts.swarm_files.certificate.is_empty()
-        || matches!(standing, NodeStanding::CutOff { why: CutOff::Removed, .. })
+    !view.hosts[node].has_joined() || matches!(standing, NodeStanding::CutOff { why: CutOff::Removed, .. })
 }
 
 /// A machine that had another name learns what it awaits only when it opens the repository of this one.

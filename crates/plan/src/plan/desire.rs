@@ -77,7 +77,7 @@ impl Traits {
         Self {
             engine_present: facts.engine.is_installed(),
             data: facts.swarm_files.root.clone().filter(|_| facts.engine.is_installed()),
-            in_swarm: !facts.swarm_files.certificate.is_empty(),
+            in_swarm: host.has_joined(),
             needs_forwarding: forwarding::is_needed(inventory, host),
             apparmor: facts.kernel.apparmor,
             nfs: missing_nfs(inventory, node, facts).is_empty(),

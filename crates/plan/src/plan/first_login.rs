@@ -7,9 +7,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use skep_agent::host::Fault;
-use skep_agent::resource::{
-    Change, Key, Observed, Resource, TextChange, account, basics, file, sshd, wizard,
-};
+use skep_agent::resource::{Change, Key, Observed, Resource, TextChange, account, basics, file, sshd};
 use skep_base::words::list;
 use skep_inventory::SecretSource;
 use skep_inventory::model::{Login, Node, NodeName};
@@ -146,15 +144,8 @@ fn is_begun(view: &ClusterView<'_>, node: &Node) -> bool {
     match observed {
         Some(Ok(Observed::File(file::Observed::Absent))) => true,
         // As long as its marker exists, a wizard can set the passwords of the presets again.
-        Some(Ok(_)) => wizard_of(&view.hosts[&node.name]).is_some_and(|wizard| wizard.marker),
+        Some(Ok(_)) => view.hosts[&node.name].wizard().is_some_and(|wizard| wizard.marker),
         _ => false,
-    }
-}
-
-fn wizard_of(host: &Host) -> Option<&wizard::Observed> {
-    match host.observed.get(&Key::Wizard(())) {
-        Some(Ok(Observed::Wizard(wizard))) => Some(wizard),
-        _ => None,
     }
 }
 
@@ -175,6 +166,7 @@ pub(super) fn more_later(steps: &[Step]) -> Finding {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use skep_agent::resource::wizard;
     use skep_inventory::model::{FirstLogin as Wanted, Role};
 
     use super::*;

@@ -1,5 +1,6 @@
 //! Plans the disks and devices of nodes, and lets engines wait for their disks.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use skep_agent::devices::ONE_WRITER;
@@ -194,37 +195,21 @@ fn resources(view: &ClusterView<'_>, node: &Node, host: &Host) -> Vec<Resource> 
             wakes: wakes.into_iter().flatten().map(str::to_owned).collect(),
         })
     };
-    let mut points: Vec<_> = host
-        .facts
-        .surroundings
-        .hardware
-        .disks
-        .iter()
-        .map(|disk| &disk.at)
-        .chain(listed.disks.keys())
-        .collect();
-    points.sort();
-    points.dedup();
+    let present = &host.facts.surroundings.hardware.disks;
+    let points = BTreeSet::from_iter(present.iter().map(|disk| &disk.at).chain(listed.disks.keys()));
     let (engines, others): (Vec<_>, Vec<_>) = points.into_iter().partition(|at| root.starts_with(at));
     let requirement =
         |at: &PathBuf| format!("[Unit]\nRequiresMountsFor=\"{}\"\n", systemd_value(&at.to_string_lossy()));
     // A disk of the user that skep has never seen mounted may be gone for good. Its node has its own problem in the plan.
     let is_required = |at: &&PathBuf| {
-        let is_missing = host
-            .facts
-            .surroundings
-            .hardware
-            .disks
-            .iter()
-            .any(|disk| disk.at == **at && disk.state == DiskState::Missing);
+        let is_missing = present.iter().any(|disk| disk.at == **at && disk.state == DiskState::Missing);
         let has_it = matches!(host.observed.get(&waiting(UNIT, String::new()).key()),
         Some(Ok(Observed::Dropin(dropin::Observed { text: Some(text), .. }))) if text.contains(&requirement(at)));
         listed.disks.contains_key(*at) || !is_missing || has_it
     };
     let requires: String = engines.into_iter().filter(is_required).map(requirement).collect();
     // A pool is mounted also without its disks, and no container names them.
-    let is_pooled =
-        |at: &Path| host.facts.surroundings.hardware.disks.iter().any(|it| it.at == at && it.pool.is_some());
+    let is_pooled = |at: &Path| present.iter().any(|it| it.at == at && it.pool.is_some());
     let waits = wait_for_others(&root, &others, |at| listed.disks.contains_key(at) || is_pooled(at));
     let mut all: Vec<_> = listed.disks.iter().map(disk).collect();
     all.extend([waiting(UNIT, format!("{requires}{waits}")), waiting(CONTAINERD, requires)]);
@@ -249,7 +234,7 @@ fn has_one_writer(view: &ClusterView<'_>, host: &Host) -> bool {
     // Backups pin services, so their tasks start again on the same node. A single node is never cut off.
     let may_be_cut_off = inventory.backup.is_some() && inventory.nodes.len() > 1;
     // If the run has not read the stacks, a member keeps what it has, and a new one gets what the others have.
-    let is_new = host.facts.swarm_files.certificate.is_empty();
+    let is_new = !host.has_joined();
     let as_before =
         || if is_new { view.hosts.values().any(lists_one_writer) } else { lists_one_writer(host) };
     let has_slow_writer = view.choices.has_slow_writer.unwrap_or_else(as_before);

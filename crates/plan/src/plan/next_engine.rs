@@ -99,7 +99,7 @@ pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Optio
             steps().find(|step| step.node == *node && step.action.effect().stops_engine())?;
             (engine.settings.has_containerd_store(), &*engine.storage_driver)
         }
-        None if host.facts.swarm_files.certificate.is_empty() => return None,
+        None if !host.has_joined() => return None,
         None => (
             chooses_containerd(now, &options, host),
             options["storage-driver"].as_str().unwrap_or("overlay2"),

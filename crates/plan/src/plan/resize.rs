@@ -28,7 +28,7 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
 fn add_reboot(view: &ClusterView<'_>, node: &Node, host: &Host, draft: &mut Draft) -> bool {
     let membership = view.membership();
     // Nothing runs on such a board yet.
-    let is_new_board = node.first_login.is_some() && host.facts.swarm_files.certificate.is_empty();
+    let is_new_board = node.first_login.is_some() && !host.has_joined();
     let is_allowed = (is_new_board || reboot::allowed(view)) && !node.login.is_this_computer;
     if !is_allowed || !may_be_away(&node.name, Absence::Reboot, membership, &mut draft.plan) {
         return false;

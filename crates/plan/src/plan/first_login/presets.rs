@@ -3,13 +3,12 @@
 use skep_agent::resource::{Change, Problem, wizard};
 use skep_inventory::model::{Login, Node, Sudo};
 
-use super::wizard_of;
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::plan::draft::Draft;
 use crate::plan::{Action, PhaseName};
 
 fn users(host: &Host) -> impl Iterator<Item = &String> {
-    wizard_of(host).into_iter().flat_map(|wizard| &wizard.preset_users)
+    host.wizard().into_iter().flat_map(|wizard| &wizard.preset_users)
 }
 
 /// Whether skep can still log in and become root without the password of `user`.
