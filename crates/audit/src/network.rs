@@ -20,8 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::IpAddr;
 
-use ipnet::IpNet;
-use skep_agent::facts::Interface;
 use skep_inventory::model::NodeName;
 use skep_plan::checks::member_settings::{Endpoints, MemberSettings};
 use skep_plan::cluster::ClusterView;
@@ -78,11 +76,6 @@ fn culprit<'n>(
 fn list<T: Display + Ord>(items: impl IntoIterator<Item = T>) -> String {
     let items: BTreeSet<T> = items.into_iter().collect();
     skep_base::words::list(&items.iter().collect::<Vec<_>>())
-}
-
-/// The addresses of an interface, each with its prefix length.
-fn networks(interface: &Interface) -> impl Iterator<Item = IpNet> {
-    interface.addresses.iter().filter_map(|(ip, prefix)| IpNet::new(*ip, *prefix).ok())
 }
 
 #[cfg(test)]

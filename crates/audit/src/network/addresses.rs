@@ -37,6 +37,6 @@ fn judge(subject: &InspectedHost<'_>, chosen: Option<&advertise::Address>) -> Fi
         Err(finding) => finding,
     };
     finding.seen_all(
-        facts.network.iter().map(|link| (&link.name, joined_or(super::networks(link), "no address"))),
+        facts.network.iter().map(|link| (&link.name, joined_or(advertise::networks(link), "no address"))),
     )
 }

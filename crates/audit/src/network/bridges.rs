@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ipnet::IpNet;
 use skep_agent::facts::inspection::network::Route;
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::advertise::{Address, is_containers};
+use skep_plan::cluster::advertise::{Address, is_containers, networks};
 use skep_plan::rules::{or_ok, pools};
 
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
@@ -69,7 +69,7 @@ fn bridges(
     let remedy = |bridge: &str| remedy(bridge, subject, &pools::engine_remedy(case.view));
     let bridges = subject.facts().network.iter().filter(|interface| is_containers(&interface.name));
     let bridges: Vec<_> =
-        bridges.flat_map(|bridge| super::networks(bridge).map(|net| (&bridge.name, net.trunc()))).collect();
+        bridges.flat_map(|bridge| networks(bridge).map(|net| (&bridge.name, net.trunc()))).collect();
     if bridges.is_empty() {
         return Vec::from_iter(
             future_bridge(subject, nodes).map(|finding| finding.remedy(remedy("docker0"))),

@@ -6,6 +6,7 @@ use ipnet::IpNet;
 use skep_agent::facts::Interface;
 use skep_agent::facts::inspection::network::Link;
 use skep_base::words::list;
+use skep_plan::cluster::advertise::networks;
 
 use super::address;
 use crate::{Check, Family, Finding, InspectedHost};
@@ -40,7 +41,7 @@ fn judge(subject: &InspectedHost<'_>) -> Finding {
             let (kept, surplus) =
                 if is_wireless(own) && !is_wireless(second) { (second, own) } else { (own, second) };
             Finding::warning(format!("{} and {} are both in {network}", own.name, second.name))
-                .seen_all([own, second].map(|link| (&link.name, super::list(super::networks(link)))))
+                .seen_all([own, second].map(|link| (&link.name, super::list(networks(link)))))
                 .remedy(remedy(subject, surplus, within(kept, &network)))
         }
         (Some(own), ..) if is_wireless(own) => Finding::note("the other nodes reach it over Wi-Fi")

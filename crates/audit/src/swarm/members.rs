@@ -29,16 +29,16 @@ pub(crate) const NODE: Check = Check {
 
 fn nodes(case: &CheckInput<'_>) -> Vec<Finding> {
     let (health, membership) = (Health::of(case.view), case.view.membership());
-    let is_member = |node: &&Node| health.nodes.iter().any(|member| member.name.as_ref() == Some(&node.name));
     let nodes = case.inventory().nodes.iter();
     // A host that was not reached is judged only if the managers have a record of it.
-    let judged = nodes.filter(|node| is_member(node) || case.view.hosts.contains_key(&node.name));
+    let judged =
+        nodes.filter(|node| health.member(&node.name).is_some() || case.view.hosts.contains_key(&node.name));
     judged.map(|node| member(node, &health, membership).about([node.name.clone()])).collect()
 }
 
 fn member(node: &Node, health: &Health, membership: &Membership) -> Finding {
     let (name, standing) = (&node.name, membership.standing(&node.name));
-    let Some(member) = health.nodes.iter().find(|member| member.name.as_ref() == Some(name)) else {
+    let Some(member) = health.member(name) else {
         let missing = health.missing.iter().find(|missing| missing.name == *name);
         let why = missing.map_or("not in the swarm", |missing| &missing.why);
         let why = if *standing == NodeStanding::Outside { format!("{why} yet") } else { why.to_owned() };

@@ -5,7 +5,7 @@ use skep_base::subnets::Purpose;
 use skep_docker::Network;
 use skep_inventory::model::Swarm;
 use skep_plan::cluster::advertise;
-use skep_plan::rules::pools;
+use skep_plan::rules::{joined_or, pools};
 use skep_stack::networks::too_full;
 
 use super::super::engine::addresses;
@@ -73,8 +73,7 @@ fn pool(case: &CheckInput<'_>) -> Vec<Finding> {
     if pools.is_empty() {
         return Vec::new();
     }
-    let list: Vec<String> = pools.iter().map(ToString::to_string).collect();
-    let list = list.join(", ");
+    let list = joined_or(&pools, "");
     let seen = |finding: Finding| finding.seen(&place, format!("address pool {list}, subnets of /{size}"));
     let help = || help(case, ours.is_some());
     if let Some(finding) = pools::shared_with_swarm(case.view) {

@@ -13,6 +13,7 @@ use skep_agent::facts::{Engine, Facts, Interface};
 use skep_inventory::model::{Node, NodeName};
 
 use crate::cluster::{Finding, data_path, join};
+use crate::rules::{grouped, joined_or};
 
 /// Name prefixes of interfaces that belong to containers and virtual machines.
 const CONTAINER: &[&str] = &[
@@ -75,10 +76,7 @@ pub fn current(node: &Node, facts: &Facts) -> Result<Address, Finding> {
 
 /// Returns a refusal for each address that several nodes would advertise. Clones and hosts behind one NAT do this.
 pub fn duplicates(addresses: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
-    let mut nodes_of: BTreeMap<IpAddr, Vec<NodeName>> = BTreeMap::new();
-    for (name, address) in addresses {
-        nodes_of.entry(address.addr()).or_default().push(name.clone());
-    }
+    let nodes_of = grouped(addresses.iter().map(|(name, address)| (address.addr(), name.clone())));
     let finding = |(ip, nodes): (IpAddr, Vec<NodeName>)| {
         let help = format!(
             "if they are one host, remove all but one from the inventory; else give each its own `advertise:`, other than {ip}"
@@ -153,13 +151,13 @@ fn on_host(ip: IpAddr, interfaces: &[Interface]) -> Option<Address> {
 }
 
 fn addresses(interfaces: &[Interface]) -> impl Iterator<Item = (&str, Address)> {
-    interfaces.iter().flat_map(|interface| {
-        // A prefix longer than its family allows cannot come from a kernel.
-        interface
-            .addresses
-            .iter()
-            .filter_map(|(ip, prefix)| Some((interface.name.as_str(), IpNet::new(*ip, *prefix).ok()?)))
-    })
+    interfaces.iter().flat_map(|link| networks(link).map(|address| (link.name.as_str(), address)))
+}
+
+/// The addresses of an interface, each with its prefix length.
+pub fn networks(interface: &Interface) -> impl Iterator<Item = Address> {
+    // A prefix longer than its family allows cannot come from a kernel.
+    interface.addresses.iter().filter_map(|(ip, prefix)| IpNet::new(*ip, *prefix).ok())
 }
 
 /// Whether an interface belongs to containers or virtual machines.
@@ -189,9 +187,8 @@ fn share_network(a: &Address, b: &Address) -> bool {
 }
 
 fn list(interfaces: &[Interface]) -> String {
-    let list: Vec<String> =
-        addresses(interfaces).map(|(name, address)| format!("{} ({name})", address.addr())).collect();
-    if list.is_empty() { "no address".to_owned() } else { list.join(", ") }
+    let each = addresses(interfaces).map(|(name, address)| format!("{} ({name})", address.addr()));
+    joined_or(each, "no address")
 }
 
 #[cfg(test)]

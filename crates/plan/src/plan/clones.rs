@@ -21,6 +21,7 @@ use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::twins::{Duplicates, HOST_KEYS, Identity};
 use crate::cluster::{Choices, ClusterView, Finding, Host, labelled_name};
 use crate::plan::{Action, PhaseName, Plan, Step, validate};
+use crate::rules::grouped;
 
 /// Gives a host an identity of its own, or lets its engine start again. A repair that was interrupted can be done again.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -222,8 +223,7 @@ fn member<'a>(view: &ClusterView<'_>, twins: &'a Duplicates) -> Result<&'a NodeN
         [] => return Err("none of them has the address under which it joined".to_owned()),
         _ => return Err("more than one of them has the address under which it joined".to_owned()),
     };
-    let mut records = view.membership().records();
-    let Some(record) = records.find(|record| record.id == twins.value) else {
+    let Some(record) = view.membership().by_id(&twins.value) else {
         return Err("no manager of the inventory's swarm has it in its records".to_owned());
     };
     let told = format!("{name} has the address under which it joined, but");
@@ -276,11 +276,8 @@ impl Repairs {
     /// Whether some of these nodes are the same machine, which is in the inventory several times. Such nodes are
     /// refused.
     fn is_one_machine(&mut self, view: &ClusterView<'_>, twins: &Duplicates) -> bool {
-        let mut boots: BTreeMap<&str, Vec<NodeName>> = BTreeMap::new();
-        for name in &twins.nodes {
-            let boot = view.hosts.get(name).map_or("", |host| &host.facts.system.boot_id);
-            boots.entry(boot).or_default().push(name.clone());
-        }
+        let boot = |name: &NodeName| view.hosts.get(name).map_or("", |host| &host.facts.system.boot_id);
+        let boots = grouped(twins.nodes.iter().map(|name| (boot(name), name.clone())));
         let Some((_, nodes)) = boots.into_iter().find(|(boot, nodes)| !boot.is_empty() && nodes.len() > 1)
         else {
             return false;

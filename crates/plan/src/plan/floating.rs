@@ -2,7 +2,7 @@
 //!
 //! It speaks VRRP by multicast. So no node has a list of the others, which would be old after it was off.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 
 use ipnet::{IpNet, Ipv4Net};
 use serde_json::{Value, json};
@@ -56,10 +56,8 @@ pub fn place(inventory: &Inventory, floating: &Floating) -> String {
 pub fn link<'h>(node: &Node, host: &'h Host, floating: Ipv4Addr) -> Option<(&'h str, Ipv4Net)> {
     let advertised = advertise::current(node, &host.facts).ok();
     let networks = |interface: &'h Interface| {
-        let v4 = |(ip, prefix): &(IpAddr, u8)| {
-            if let IpAddr::V4(ip) = ip { Ipv4Net::new(*ip, *prefix).ok() } else { None }
-        };
-        interface.addresses.iter().filter_map(v4).map(|own| (interface.name.as_str(), own))
+        let v4 = |net| if let IpNet::V4(net) = net { Some(net) } else { None };
+        advertise::networks(interface).filter_map(v4).map(|own| (interface.name.as_str(), own))
     };
     let own = host.facts.network.iter().filter(|interface| !advertise::is_containers(&interface.name));
     let fitting = own.flat_map(networks).filter(|(_, own)| own.contains(&floating));

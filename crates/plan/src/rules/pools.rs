@@ -12,7 +12,7 @@ use skep_base::subnets::{Purpose, Taken, overlap, v4};
 use skep_base::words::list;
 use skep_inventory::model::{Node, NodeName, Swarm};
 
-use crate::cluster::advertise::is_containers;
+use crate::cluster::advertise::{is_containers, networks};
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::rules::engine_options::{self, Options};
 
@@ -50,10 +50,7 @@ pub(crate) fn warnings(view: &ClusterView<'_>) -> Vec<Finding> {
     for (node, host) in view.seen() {
         let trouble = of_engine(view, &node.name, host).filter(|(what, _)| *what != Trouble::NoFurther);
         let Some((_, found)) = trouble else { continue };
-        match warnings.iter_mut().find(|known| known.message == found.message) {
-            Some(known) => known.nodes.extend(found.nodes),
-            None => warnings.push(found),
-        }
+        found.merge_into(&mut warnings);
     }
     warnings.extend(of_swarm(view));
     if refusal(view).is_none() {
@@ -168,9 +165,7 @@ pub fn of_engine(view: &ClusterView<'_>, name: &NodeName, host: &Host) -> Option
     if !written {
         // The engine gives its bridges the first free networks, even if a router leads to one of them.
         let bridges = host.facts.network.iter().filter(|it| ["docker0", GATEWAY].contains(&it.name.as_str()));
-        let made = bridges
-            .flat_map(|it| &it.addresses)
-            .filter_map(|(ip, prefix)| v4(&IpNet::new(*ip, *prefix).ok()?));
+        let made = bridges.flat_map(networks).filter_map(|net| v4(&net));
         let all = pools.iter().filter_map(|(pool, size)| pool.subnets(*size).ok()).flatten();
         let next = all.filter(|net| avoided.leave_room(&[(*net, net.prefix_len())], 1)).take(needed);
         let hides = |bridge: Ipv4Net| {
@@ -245,10 +240,8 @@ fn avoided_by_engine(facts: &Facts) -> Taken {
 
 /// The networks that the host is directly connected to and that overlap these pools, except for container networks.
 fn on_links(facts: &Facts, pools: &[(Ipv4Net, u8)]) -> impl Iterator<Item = String> {
-    direct(facts).filter(|route| !is_containers(&route.link)).filter_map(|route| {
-        let net = v4(&net(route)?)?;
-        pools.iter().any(|(pool, _)| overlap(pool, &net)).then(|| format!("{net} at {}", route.link))
-    })
+    let named = direct(facts).filter(|route| !is_containers(&route.link)).filter_map(named_network);
+    named.filter(|(net, _)| pools.iter().any(|(pool, _)| overlap(pool, net))).map(|(_, who)| who)
 }
 
 /// The networks and name servers that a host reaches, except for its own containers.
@@ -289,8 +282,7 @@ fn taken(view: &ClusterView<'_>) -> Taken {
         taken.extend(facts.routes().iter().filter(|route| !is_catch_all(route)).filter_map(net));
         let routers = facts.routes().iter().filter_map(|route| route.router);
         taken.extend(routers.chain(facts.name_servers()).map(IpNet::from));
-        let own = facts.network.iter().flat_map(|interface| &interface.addresses);
-        taken.extend(own.filter_map(|(ip, prefix)| IpNet::new(*ip, *prefix).ok()));
+        taken.extend(facts.network.iter().flat_map(networks));
     }
     let nodes = view.inventory.nodes.iter();
     taken.extend(

@@ -5,7 +5,6 @@
 
 use std::net::IpAddr;
 
-use ipnet::IpNet;
 use skep_inventory::model::{Inventory, Node};
 
 use crate::cluster::new_address::NewAddress;
@@ -39,11 +38,7 @@ pub fn finding(inventory: &Inventory, node: &Node, host: &Host) -> Option<Findin
 /// stays, because the kernel removes the new one together with the address.
 pub(crate) fn route_from(source: IpAddr, host: &Host) -> Option<String> {
     let interfaces = host.facts.network.iter().filter(|interface| !advertise::is_containers(&interface.name));
-    let networks = interfaces.flat_map(|interface| {
-        let own =
-            interface.addresses.iter().filter_map(|(address, prefix)| IpNet::new(*address, *prefix).ok());
-        own.map(move |network| (network, interface))
-    });
+    let networks = interfaces.flat_map(|link| advertise::networks(link).map(move |network| (network, link)));
     let around = networks
         .filter(|(network, _)| network.contains(&source) && network.prefix_len() < network.max_prefix_len());
     let (network, interface) = around.max_by_key(|(_, interface)| interface.has(source))?;

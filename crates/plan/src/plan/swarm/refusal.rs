@@ -224,7 +224,7 @@ pub(super) fn unasked(membership: &Membership) -> impl Iterator<Item = Finding> 
 pub(super) fn unplaced(membership: &Membership) -> impl Iterator<Item = Finding> {
     let is_started = |name: &NodeName, standing: &NodeStanding| {
         matches!(standing, NodeStanding::Unknown(Unknown::Absent | Unknown::Stopped))
-            && membership.records().any(|record| membership.name_of(record) == Some(name))
+            && membership.named(name).is_some()
     };
     let others = membership.standings.iter().filter(move |(name, standing)| !is_started(name, standing));
     others.filter_map(|(name, standing)| engine_down(name, standing, membership))

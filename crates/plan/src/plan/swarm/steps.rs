@@ -19,6 +19,7 @@ use crate::cluster::{ClusterView, Finding, disk, leaderless, restoring};
 use crate::plan::Step;
 use crate::plan::swarm::parity::Parity;
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal};
+use crate::rules::joined_or;
 
 /// The steps of the swarm, and the findings.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -263,10 +264,8 @@ impl<'a> Planner<'a> {
         let asked: BTreeSet<_> = wanted.address_pool.iter().map(IpNet::trunc).collect();
         let has =
             cluster.address_pool.iter().filter_map(|net| Some(net.parse::<IpNet>().ok()?.trunc())).collect();
-        let list =
-            |nets: &BTreeSet<IpNet>| nets.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         if !asked.is_empty() && asked != has {
-            fixed("address pool", list(&has), list(&asked));
+            fixed("address pool", joined_or(&has, ""), joined_or(&asked, ""));
         }
         if let Some(size) = wanted.subnet_size.filter(|size| u32::from(*size) != cluster.subnet_size) {
             fixed("subnet size", format!("/{}", cluster.subnet_size), format!("/{size}"));
