@@ -6,7 +6,7 @@ use skep_agent::host::Fault;
 use skep_agent::resource::Change;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, Finding};
-use skep_plan::plan::{Action, Plan};
+use skep_plan::plan::Plan;
 use skep_plan::rules::InspectedHost;
 
 use super::deep::Deep;
@@ -49,9 +49,7 @@ impl<'a> CheckInput<'a> {
     pub(super) fn changes(&self, subject: &InspectedHost<'_>) -> impl Iterator<Item = &Change> {
         let steps =
             self.plan.into_iter().flat_map(Plan::steps).filter(|(_, step)| step.node == subject.node.name);
-        steps.filter_map(
-            |(_, step)| if let Action::Change(change) = &step.action { Some(change) } else { None },
-        )
+        steps.filter_map(|(_, step)| step.action.of_host())
     }
 
     /// Judges each node that answered. `judge` returns nothing for a node that its check does not apply to.

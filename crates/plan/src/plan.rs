@@ -246,6 +246,11 @@ impl Action {
         if let Self::Swarm(action) = self { Some(action) } else { None }
     }
 
+    /// The change of a resource, if the action is one.
+    pub fn of_host(&self) -> Option<&Change> {
+        if let Self::Change(change) = self { Some(change) } else { None }
+    }
+
     /// Whether the action is a hook, which is a command of the user.
     pub fn is_hook(&self) -> bool {
         matches!(self, Self::Local(_) | Self::Change(Change::Hook(_)))

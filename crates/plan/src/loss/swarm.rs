@@ -8,9 +8,9 @@ use super::Reassignment;
 use crate::away;
 use crate::cluster::membership::{NodeStanding, is_manager, kept, role_differs};
 use crate::cluster::quorum::quorum;
-use crate::cluster::{ClusterView, Finding, failing, is_labelled, join, labelled_name};
+use crate::cluster::{ClusterView, Finding, failing, is_labelled, join};
 use crate::plan::swarm::SwarmAction;
-use crate::plan::swarm::outsiders::strangers;
+use crate::plan::swarm::outsiders::remove_dead_workers;
 use crate::plan::{PhaseName, Plan, Step};
 
 /// What is left of the swarm.
@@ -112,19 +112,8 @@ pub fn still_counted(view: &ClusterView<'_>, lost: &[NodeName]) -> Vec<NodeName>
 /// odd. A node that has started the backup of a lost manager has its record, and loses its labels.
 pub fn forget(view: &ClusterView<'_>, lost: &[NodeName]) -> Plan {
     let membership = view.membership();
-    let Some(roster) = &membership.ours else { return Plan::default() };
     let is_lost = |record: &&SwarmNode| lost.iter().any(|node| is_labelled(record, node));
-    let mut steps = Vec::new();
-    for record in strangers(membership, roster)
-        .filter(is_lost)
-        .filter(|record| record.state == MemberState::Down && !is_manager(record) && !role_differs(record))
-    {
-        let name = labelled_name(record).cloned().unwrap_or_default();
-        steps.push(Step::swarm(
-            &roster.via,
-            SwarmAction::Remove { node_id: record.id.clone(), name, labels: kept(record).0 },
-        ));
-    }
+    let mut steps = remove_dead_workers(membership, |record| is_lost(&record) && !role_differs(record));
     for node in view.hosts.keys() {
         if let Some(record) = membership.record(node).filter(is_lost) {
             let remove = kept(record).0.into_keys().collect();

@@ -382,12 +382,7 @@ fn engine_proxy(proxy: &Proxy, texts: &Texts<'_>) -> Resource {
             json!({ "http": value(http), "https": value(https), "no_proxy": no_proxy.join(",") }),
         ),
     };
-    Resource::Dropin(dropin::Desired {
-        unit: UNIT.to_owned(),
-        name: "10-skep-proxy.conf".to_owned(),
-        text,
-        restart: true,
-    })
+    settings_at_start("10-skep-proxy.conf", text)
 }
 
 /// The certificates of `ca`, and a drop-in that changes with them: an engine reads them only once.
@@ -397,12 +392,17 @@ fn authorities(inventory: &Inventory) -> [Resource; 2] {
         "# Written by skep. The engine restarts if `ca` changes: {:.16}\n",
         file::sha256(pem.as_bytes())
     );
-    let (name, text) = ("10-skep-ca.conf".to_owned(), if pem.is_empty() { String::new() } else { note });
-    let restart = Resource::Dropin(dropin::Desired { unit: UNIT.to_owned(), name, text, restart: true });
+    let restart = settings_at_start("10-skep-ca.conf", if pem.is_empty() { String::new() } else { note });
     [system_file(skep_agent::host::OWN_AUTHORITIES, pem.clone()), restart]
 }
 
-fn system_file(path: &str, text: String) -> Resource {
+/// A drop-in of the engine's unit. The engine restarts if it changes.
+fn settings_at_start(name: &str, text: String) -> Resource {
+    Resource::Dropin(dropin::Desired { unit: UNIT.to_owned(), name: name.to_owned(), text, restart: true })
+}
+
+/// A file of root that all users may read. Without a text, it is removed.
+pub(super) fn system_file(path: &str, text: String) -> Resource {
     Resource::File(file::Desired { path: path.into(), text, mode: 0o644, uid: 0, gid: 0 })
 }
 

@@ -2,8 +2,9 @@
 //!
 //! PAM runs its scripts in each login, also for SFTP. They ask the internet, and wait for the engine without a limit.
 
-use skep_agent::resource::{Key, Resource, file};
+use skep_agent::resource::{Key, Resource};
 
+use super::engine::system_file;
 use crate::cluster::Host;
 
 /// Each script of the greeting sets `THIS_SCRIPT`, reads this file, and ends if it is disabled.
@@ -17,10 +18,10 @@ pub(super) fn keys() -> [Key; 2] {
 /// Nothing for other systems than Armbian.
 pub(super) fn wanted(host: &Host) -> Vec<Resource> {
     let Some(settings) = host.text(SETTINGS) else { return Vec::new() };
-    let file = |path: &str, text| {
-        Resource::File(file::Desired { path: path.into(), text, mode: 0o644, uid: 0, gid: 0 })
-    };
-    vec![file(PROFILE, include_str!("greeting.sh").to_owned()), file(SETTINGS, with_own_line(&settings))]
+    vec![
+        system_file(PROFILE, include_str!("greeting.sh").to_owned()),
+        system_file(SETTINGS, with_own_line(&settings)),
+    ]
 }
 
 /// The line must follow the user's own `MOTD_DISABLE`. It has no effect after a purge has removed the [`PROFILE`].

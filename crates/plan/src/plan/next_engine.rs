@@ -13,16 +13,14 @@ use skep_inventory::model::NodeName;
 use super::draft::Draft;
 use super::swarm::SwarmAction;
 use super::upgrade::known::{self, NEWEST, Release, release};
-use super::{Action, Plan, Step, hardware};
+use super::{Plan, Step, hardware};
 use crate::checks::engines::way_to_newest;
 use crate::cluster::{ClusterView, Finding, Host};
 use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE};
 use crate::rules::engine_options;
 
 fn changes<'p>(steps: impl Iterator<Item = &'p Step>, node: &NodeName) -> Vec<&'p Change> {
-    let own = steps.filter(|step| step.node == *node);
-    own.filter_map(|step| if let Action::Change(change) = &step.action { Some(change) } else { None })
-        .collect()
+    steps.filter(|step| step.node == *node).filter_map(|step| step.action.of_host()).collect()
 }
 
 fn running_release(host: &Host) -> Option<Release> {
@@ -37,10 +35,7 @@ pub fn present_release(host: &Host) -> Option<Release> {
 
 /// The oldest release that a node runs during these steps. None if it is not known.
 pub(super) fn oldest_release(host: &Host, steps: &[&Step]) -> Option<Release> {
-    let changes = steps.iter().filter_map(|step| match &step.action {
-        Action::Change(change) => Some(change),
-        _ => None,
-    });
+    let changes = steps.iter().filter_map(|step| step.action.of_host());
     present_release(host).into_iter().chain(next_release(host, &Vec::from_iter(changes))).min()
 }
 

@@ -1,14 +1,12 @@
 //! Plans `skep node reboot`: one node after another is drained, rebooted and made available again.
 
-use skep_agent::facts::Engine;
-use skep_agent::resource::{Change, reboot};
 use skep_inventory::model::NodeName;
 
-use super::in_turn::{Absence, may_be_away, warn_of_lock, while_drained};
-use super::reboot::is_this_computer;
+use super::in_turn::{Absence, may_be_away, warn_of_lock};
+use super::reboot::{self, is_this_computer};
 use crate::cluster::obstacle::why_unread;
-use crate::cluster::{ClusterView, Finding};
-use crate::plan::{PhaseName, Plan, Step};
+use crate::cluster::{ClusterView, Finding, Host};
+use crate::plan::{PhaseName, Plan};
 
 /// The plan after which these nodes have rebooted. If one of them cannot be away, none is rebooted.
 pub fn reboot(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
@@ -20,10 +18,10 @@ pub fn reboot(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
     let mut found = Plan::default();
     let mut steps = Vec::new();
     for name in chosen {
-        match step(view, name) {
-            Ok(step) if may_be_away(name, Absence::Reboot, membership, &mut found) => {
+        match host_to_reboot(view, name) {
+            Ok(host) if may_be_away(name, Absence::Reboot, membership, &mut found) => {
                 warn_of_lock(name, membership, &mut found);
-                steps.extend(while_drained(name, vec![step], membership));
+                steps.extend(reboot::steps(name, host, "and wait until it is back".to_owned(), membership));
             }
             Ok(_) => {}
             Err(problem) => found.problems.push(problem),
@@ -35,7 +33,7 @@ pub fn reboot(view: &ClusterView<'_>, nodes: &[NodeName]) -> Plan {
     Plan { warnings: found.warnings, ..Plan::of(PhaseName::Kernel, steps) }
 }
 
-fn step(view: &ClusterView<'_>, name: &NodeName) -> Result<Step, Finding> {
+fn host_to_reboot<'v>(view: &ClusterView<'v>, name: &NodeName) -> Result<&'v Host, Finding> {
     let Some(host) = view.hosts.get(name) else {
         let why = why_unread(std::slice::from_ref(name), view.obstacles, "did not answer");
         return Err(Finding::of(
@@ -54,10 +52,5 @@ fn step(view: &ClusterView<'_>, name: &NodeName) -> Result<Step, Finding> {
             help,
         ));
     }
-    let reboot = reboot::Desired {
-        boot_id: host.facts.system.boot_id.clone(),
-        what_for: "and wait until it is back".to_owned(),
-        engine: matches!(host.facts.engine, Engine::Running(_)),
-    };
-    Ok(Step::change(name, Change::Reboot(reboot)))
+    Ok(host)
 }

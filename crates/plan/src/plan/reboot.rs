@@ -18,7 +18,7 @@ use super::draft::Draft;
 use super::in_turn::{Absence, may_be_away, warn_of_lock, while_drained};
 use crate::cluster::membership::Membership;
 use crate::cluster::{ClusterView, Finding, Host};
-use crate::plan::{Action, PhaseName, Step, clones};
+use crate::plan::{PhaseName, Step, clones};
 
 /// The boot settings that enable these cgroup controllers. None if skep does not manage boot settings.
 pub(super) fn wanted(manage: bool, controllers: &[&str]) -> Option<Resource> {
@@ -123,21 +123,20 @@ pub(super) fn arrange(view: &ClusterView<'_>, Draft { phases, plan }: &mut Draft
 }
 
 /// The reboot of one node. A member is drained meanwhile.
-pub(super) fn steps(node: &Node, host: &Host, what_for: String, membership: &Membership) -> Vec<Step> {
+pub(super) fn steps(node: &NodeName, host: &Host, what_for: String, membership: &Membership) -> Vec<Step> {
     let reboot = Change::Reboot(reboot::Desired {
         boot_id: host.facts.system.boot_id.clone(),
         what_for,
         engine: matches!(host.facts.engine, Engine::Running(_)),
     });
-    while_drained(&node.name, vec![Step::change(&node.name, reboot)], membership)
+    while_drained(node, vec![Step::change(node, reboot)], membership)
 }
 
 /// One node's reboot, and the check that it has helped.
 fn turn(node: &Node, host: &Host, due: &Due, membership: &Membership) -> Vec<Step> {
-    let step = |action| Step { node: node.name.clone(), action };
-    let check = || Action::Change(Change::Boot(boot::Change::Check { controllers: due.controllers.clone() }));
-    let mut steps = steps(node, host, due.what_for(), membership);
-    steps.extend((!due.controllers.is_empty()).then(check).map(step));
+    let check = Change::Boot(boot::Change::Check { controllers: due.controllers.clone() });
+    let mut steps = steps(&node.name, host, due.what_for(), membership);
+    steps.extend((!due.controllers.is_empty()).then(|| Step::change(&node.name, check)));
     steps
 }
 

@@ -34,7 +34,12 @@ fn add_reboot(view: &ClusterView<'_>, node: &Node, host: &Host, draft: &mut Draf
         return false;
     }
     warn_of_lock(&node.name, membership, &mut draft.plan);
-    draft.phase(PhaseName::FirstLogin).extend(reboot::steps(node, host, WHAT_FOR.to_owned(), membership));
+    draft.phase(PhaseName::FirstLogin).extend(reboot::steps(
+        &node.name,
+        host,
+        WHAT_FOR.to_owned(),
+        membership,
+    ));
     true
 }
 

@@ -15,7 +15,7 @@ use skep_inventory::model::{Inventory, Node, Role};
 
 use super::{JoinOptions, MemberSettings, common};
 use crate::cluster::membership::is_manager;
-use crate::cluster::{Finding, Host, PORT, Severity, advertise};
+use crate::cluster::{Finding, Host, PORT, advertise};
 use crate::rules::{engine_options, pools};
 
 /// One setting of the members.
@@ -75,10 +75,8 @@ struct Newcomer<'a> {
 enum Verdict {
     /// The newcomer gets the setting, with this value.
     Gets(String),
-    /// It joins, but differs from the members.
-    Differs(Finding),
-    /// It would not work as a member.
-    Unfit(Finding),
+    /// A warning if it joins but differs from the members, an error if it would not work as a member.
+    Found(Finding),
 }
 
 /// What all rows mean for a new node.
@@ -98,10 +96,7 @@ impl MemberSettings<'_> {
         for row in &ROWS {
             match (row.judge)(self, &newcomer) {
                 Some(Verdict::Gets(value)) => outcome.carried.push(format!("{} {value}", row.name)),
-                Some(Verdict::Differs(finding)) => {
-                    outcome.findings.push(finding.counted_as(Severity::Warning))
-                }
-                Some(Verdict::Unfit(finding)) => outcome.findings.push(finding),
+                Some(Verdict::Found(finding)) => outcome.findings.push(finding),
                 None => {}
             }
         }
@@ -115,7 +110,7 @@ fn advertised_address(
     Newcomer { node, host, .. }: &Newcomer<'_>,
 ) -> Option<Verdict> {
     if let Some(hidden) = members.members.iter().find_map(|member| hidden_manager(member, node)) {
-        return Some(Verdict::Unfit(hidden));
+        return Some(Verdict::Found(hidden));
     }
     let address = members.address(node, host).ok()?;
     (advertise::choose(node, &host.facts.network) != Ok(address))
@@ -171,7 +166,7 @@ fn data_path(
     let message = format!(
         "{name} has no address in {network}, which the members use for overlay networks (`--data-path-addr`)"
     );
-    Some(Verdict::Unfit(Finding::of(
+    Some(Verdict::Found(Finding::of(
         name,
         message,
         format!("give {name} an address in that network, or a route to it"),
@@ -191,7 +186,7 @@ fn address_pool(members: &MemberSettings<'_>, Newcomer { node, host, .. }: &Newc
             list(pool),
             node.name
         );
-        return Some(Verdict::Differs(Finding::of(
+        return Some(Verdict::Found(Finding::warning_of(
             &node.name,
             message,
             pools::bridge_remedy(&node.name, &bridge),
@@ -208,7 +203,7 @@ fn address_pool(members: &MemberSettings<'_>, Newcomer { node, host, .. }: &Newc
         "overlay networks come from {}, and one of them may hide {who} from the tasks of {name}",
         list(pool)
     );
-    Some(Verdict::Differs(Finding::of(
+    Some(Verdict::Found(Finding::warning_of(
         name,
         message,
         "the pool is fixed; give new overlay networks another `subnet`",
@@ -234,7 +229,7 @@ fn availability(members: &MemberSettings<'_>, Newcomer { node, .. }: &Newcomer<'
     }
     let name = &node.name;
     let message = format!("all managers are drained, but {name} will run tasks");
-    Some(Verdict::Differs(Finding::of(
+    Some(Verdict::Found(Finding::warning_of(
         name,
         message,
         format!("to keep tasks off it, run `skep node drain {name}` afterwards"),
@@ -255,7 +250,7 @@ fn gateway_bridge(
     let (name, value) = (&node.name, gateway_bridge_value(members)?);
     let differs = |why: String, help: String| {
         let message = format!("the members have docker_gwbridge with {value}, but {name} {why}");
-        Some(Verdict::Differs(Finding::of(name, message, help)))
+        Some(Verdict::Found(Finding::warning_of(name, message, help)))
     };
     if host.facts.network.iter().any(|link| link.name == skep_docker::GatewayBridge::NAME) {
         let help = format!("to give it theirs, first run `docker network rm docker_gwbridge` on {name}");
@@ -289,5 +284,5 @@ fn engine_options(
     let message =
         format!("the engines of all members have {}, but that of {} will not", list(&lacking), node.name);
     let help = "to give it the same, move these options to `engine.options` in the inventory";
-    Some(Verdict::Differs(Finding::of(&node.name, message, help)))
+    Some(Verdict::Found(Finding::warning_of(&node.name, message, help)))
 }

@@ -59,14 +59,14 @@ impl Planner<'_> {
             let (own, others): (Vec<_>, Vec<_>) = ghosts.into_iter().partition(|ghost| ghost.id == *node_id);
             labels.extend(for_new_machine(self.view, inherited(self.view, node, &others)));
             labels.extend(inherited(self.view, node, &Vec::from_iter(record.into_iter().chain(own))));
-            return Some(label(node, None, labels));
+            return Some(label(node, labels));
         }
         // A member with its name has got them already.
         earlier.retain(|_, _| record.is_none_or(|record| !record.labels.contains_key(NODE_LABEL)));
         let mut labels = earlier;
         labels.extend(for_new_machine(self.view, inherited(self.view, node, &ghosts)));
         let Some(record) = record else {
-            return actions.any(SwarmAction::joins).then(|| label(node, None, labels));
+            return actions.any(SwarmAction::joins).then(|| label(node, labels));
         };
         let is_gone = |key: &&String| key.starts_with(hardware::LABEL) && !labels.contains_key(*key);
         let mut remove: BTreeSet<_> = record.labels.keys().filter(is_gone).cloned().collect();
@@ -109,7 +109,7 @@ fn follow_inventory(node: &Node, record: &SwarmNode, set: &mut Labels, remove: &
 
 /// Sets the labels of a node that has not joined yet.
 pub(super) fn first(view: &ClusterView<'_>, node: &Node) -> Step {
-    label(node, None, inherited(view, node, &[]))
+    label(node, inherited(view, node, &[]))
 }
 
 /// With backups, a new machine only runs the services of a volume after skep has seen that it has the data.
@@ -146,6 +146,6 @@ fn inherited(view: &ClusterView<'_>, node: &Node, ghosts: &[&SwarmNode]) -> BTre
     labels
 }
 
-fn label(node: &Node, node_id: Option<String>, labels: BTreeMap<String, String>) -> Step {
-    Step::swarm(&node.name, SwarmAction::Label { node_id, labels, remove: BTreeSet::new() })
+fn label(node: &Node, labels: BTreeMap<String, String>) -> Step {
+    Step::swarm(&node.name, SwarmAction::Label { node_id: None, labels, remove: BTreeSet::new() })
 }

@@ -75,19 +75,20 @@ impl Planner<'_> {
 /// Removes the workers that only a restored backup knows: skep has added them, and they are down and not in the inventory. A
 /// record with the label of a volume stays, because it says where those data were.
 pub fn after_restore(view: &ClusterView<'_>) -> Plan {
-    let membership = view.membership();
-    let Some(roster) = &membership.ours else { return Plan::default() };
-    let has_no_data = |record: &&SwarmNode| record.labels.keys().all(|key| labelled_volume(key).is_none());
-    let dead = strangers(membership, roster)
-        .filter(|record| record.state == MemberState::Down && !is_manager(record));
-    let steps = dead.filter(has_no_data).filter_map(|record| {
+    let has_no_data = |record: &SwarmNode| record.labels.keys().all(|key| labelled_volume(key).is_none());
+    Plan::of(PhaseName::Swarm, remove_dead_workers(view.membership(), has_no_data))
+}
+
+/// Removes the workers that skep has added, that are down and not in the inventory, and for which `which` is true.
+pub(crate) fn remove_dead_workers(membership: &Membership, which: impl Fn(&SwarmNode) -> bool) -> Vec<Step> {
+    let Some(roster) = &membership.ours else { return Vec::new() };
+    let is_dead = |record: &SwarmNode| record.state == MemberState::Down && !is_manager(record);
+    let step = |record: &SwarmNode| {
         let name = labelled_name(record)?.clone();
-        Some(Step::swarm(
-            &roster.via,
-            SwarmAction::Remove { node_id: record.id.clone(), name, labels: kept(record).0 },
-        ))
-    });
-    Plan::of(PhaseName::Swarm, steps.collect())
+        let action = SwarmAction::Remove { node_id: record.id.clone(), name, labels: kept(record).0 };
+        Some(Step::swarm(&roster.via, action))
+    };
+    strangers(membership, roster).filter(|record| is_dead(record) && which(record)).filter_map(step).collect()
 }
 
 /// The members that are not in the inventory.
