@@ -34,15 +34,11 @@ pub(crate) const REFUSED_HELP: &str = "the interface must exist, and only root m
 
 /// The nodes whose keepalived does not start, and the addresses that have no carrier, or several.
 pub fn findings(view: &ClusterView<'_>) -> Vec<Finding> {
-    findings_with(view, &|_| false)
+    findings_of(view, sockets(view), &|_| false)
 }
 
-/// `awaits_deployment` says whether no service publishes a port, while the inventory has stacks.
-pub fn findings_with(view: &ClusterView<'_>, awaits_deployment: &dyn Fn(u16) -> bool) -> Vec<Finding> {
-    findings_of(view, sockets(view), awaits_deployment)
-}
-
-/// The same for some of the addresses.
+/// The [`findings`] for some of the addresses. `awaits_deployment` says whether no service publishes a port, while the
+/// inventory has stacks.
 pub(crate) fn findings_of(
     view: &ClusterView<'_>,
     sockets: BTreeSet<SocketAddrV4>,

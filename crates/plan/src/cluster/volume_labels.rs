@@ -68,13 +68,12 @@ impl fmt::Display for Place {
 
 /// The labels of all members: the node's name in the inventory, the volume or folder, and what the label says.
 pub fn all_places<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = (&'v str, String, Place)> {
-    labels(view).filter_map(|(node, key, place)| Some((node, labelled_volume(key)?, place)))
-}
-
-fn labels<'v>(view: &'v ClusterView<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
     view.membership().records().flat_map(|record| {
         let node = labelled_name(record).unwrap_or(&record.hostname);
-        record.labels.iter().filter_map(move |(key, value)| Some((&**node, &**key, Place::read(value)?)))
+        record
+            .labels
+            .iter()
+            .filter_map(move |(key, value)| Some((&**node, labelled_volume(key)?, Place::read(value)?)))
     })
 }
 

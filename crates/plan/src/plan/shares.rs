@@ -181,24 +181,24 @@ pub(crate) fn exported(host: &Host) -> Vec<(String, PathBuf)> {
 fn left_behind(inventory: &Inventory, node: &Node, name: &str, path: &PathBuf) -> Option<Finding> {
     let from = &node.name;
     let old = path.display();
-    let (message, help, nodes) = match inventory.shares.iter().find(|share| share.name == name) {
+    let (message, help) = match inventory.shares.iter().find(|share| share.name == name) {
         Some(share) if share.server == *from && share.path == *path => return None,
         Some(share) if share.server == *from => {
             let new = share.path.display();
             let message =
                 format!("the share {name} moves from {old} to {new} on {from}, but its files stay in {old}");
             let (old, new) = (typed_word(&format!("{old}/.")), typed_word(&format!("{new}/")));
-            (message, format!("copy them on {from}: `cp -a -u {old} {new}`"), vec![from.clone()])
+            (message, format!("copy them on {from}: `cp -a -u {old} {new}`"))
         }
         // Its files follow it to another server.
         Some(_) => return None,
         None if sharing::served(inventory, from).any(|share| share.path.starts_with(path)) => return None,
         None => {
             let message = format!("{from} no longer shares {old}; its files stay there");
-            (message, "remove them yourself if nobody needs them".to_owned(), vec![from.clone()])
+            (message, "remove them yourself if nobody needs them".to_owned())
         }
     };
-    Some(Finding::new(&nodes, message, help))
+    Some(Finding::of(from, message, help))
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use super::SwarmReceipt;
 use super::undo::{SwarmUndo, Undone};
 use crate::cluster::{Finding, Holdings, own_labels};
 use crate::plan::Exclusion;
-use crate::plan::task_effect::{Absence, TaskEffect};
+use crate::plan::task_effect::TaskEffect;
 
 /// A change of the swarm. `advertise` is the address at which the others reach the node, and `root` is the data
 /// directory of its engine.
@@ -356,14 +356,6 @@ impl SwarmAction {
         match self {
             Join { role, .. } | Rejoin { role, .. } | FinishJoin { role, .. } => *role == Role::Manager,
             _ => matches!(self, Promote { .. }),
-        }
-    }
-
-    /// The ID of the member whose tasks move to other nodes.
-    pub fn drains(&self) -> Option<&String> {
-        match self.on_tasks() {
-            TaskEffect::Drains(node_id, absence) if absence != Absence::Replaced => Some(node_id),
-            _ => None,
         }
     }
 }

@@ -98,17 +98,8 @@ fn audience(client: &str) -> Audience {
 
 /// Whether a network has public addresses: any that are not private (RFC 1918, 4193, 6598), link-local or loopback.
 fn is_public(network: IpNet) -> bool {
-    const OWN: [&str; 9] = [
-        "10.0.0.0/8",
-        "172.16.0.0/12",
-        "192.168.0.0/16",
-        "100.64.0.0/10",
-        "169.254.0.0/16",
-        "127.0.0.0/8",
-        "fc00::/7",
-        "fe80::/10",
-        "::1/128",
-    ];
+    const OWN: [&str; 6] =
+        ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "127.0.0.0/8"];
     let own = OWN.iter().filter_map(|own| own.parse::<IpNet>().ok()).any(|own| own.contains(&network));
     // IPv6 networks are public even at home, but the router blocks strangers.
     !own && matches!(network.network(), IpAddr::V4(_))
