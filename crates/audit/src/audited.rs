@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use skep_agent::facts::{Facts, Inspection};
 use skep_agent::host::Fault;
 use skep_agent::resource::{self, Change, Key, Observed};
+use skep_docker::SwarmSnapshot;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Host;
 use skep_plan::cluster::{Finding, Severity};
@@ -17,7 +18,6 @@ use super::deep::Deep;
 use super::open_steps::errors_of;
 use super::readiness::Readiness::{NotReady, Unknown};
 use super::readiness::{JOBS, Job};
-use super::services::Services;
 use super::{Check, CheckInput, Reach, Report};
 
 /// Audited hosts. They are healthy until a test changes them.
@@ -31,7 +31,7 @@ pub(crate) struct Audited {
     unreachable: BTreeMap<NodeName, Fault>,
     reach: Option<Reach>,
     deep: Option<Deep>,
-    services: Option<Result<Services, String>>,
+    services: Option<Result<SwarmSnapshot, String>>,
 }
 
 /// The manager `n1` and the workers `n2` and `n3`: healthy hosts without an engine.
@@ -98,7 +98,7 @@ impl Audited {
     }
 
     /// Sets the services of the swarm.
-    pub(crate) fn services(mut self, services: Result<Services, String>) -> Self {
+    pub(crate) fn services(mut self, services: Result<SwarmSnapshot, String>) -> Self {
         self.services = Some(services);
         self
     }

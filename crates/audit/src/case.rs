@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use skep_agent::host::Fault;
 use skep_agent::resource::Change;
+use skep_docker::SwarmSnapshot;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, Finding};
 use skep_plan::plan::Plan;
@@ -11,7 +12,6 @@ use skep_plan::rules::InspectedHost;
 
 use super::deep::Deep;
 use super::report::Reach;
-use super::services::Services;
 
 /// The input of the checks: what was read from the hosts, and what the inventory wants.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub struct CheckInput<'a> {
     /// The results of writing to the shares. `None` if this was not tried.
     pub deep: Option<&'a Deep>,
     /// The services of the swarm, or why they could not be read. `None` if the nodes have no swarm.
-    pub services: Option<&'a Result<Services, String>>,
+    pub services: Option<&'a Result<SwarmSnapshot, String>>,
 }
 
 impl<'a> CheckInput<'a> {
@@ -43,6 +43,11 @@ impl<'a> CheckInput<'a> {
             let host = self.view.hosts.get(&node.name)?;
             Some(InspectedHost { inventory, node, host, inspection: host.facts.inspection.as_deref()? })
         })
+    }
+
+    /// The swarm, for the checks about services. None if no manager has listed it.
+    pub(crate) fn swarm(&self) -> Option<SwarmSnapshot> {
+        self.services?.as_ref().ok().cloned()
     }
 
     /// The changes that `skep up` would make on a node. Checks report these, instead of comparing the host again.

@@ -1,6 +1,6 @@
 //! Checks whether each host can do its job, and says how to fix it if not. Changes nothing.
 //!
-//! Pure, except for [`reach`], [`deep`] and [`services`]: the checks turn the hosts' [`Inspection`]s and facts into a
+//! Pure, except for [`reach`] and [`deep`]: the checks turn the hosts' [`Inspection`]s and facts into a
 //! [`Report`].
 //! Each file has one check, or several that read the same data. [`CHECKS`] lists all of them. The severity depends on
 //! the inventory: a node without shares needs no NFS server.
@@ -32,7 +32,6 @@ mod packages;
 pub mod reach;
 pub mod readiness;
 mod report;
-mod services;
 mod space_and_memory;
 mod sshd;
 mod swarm;
@@ -49,7 +48,6 @@ pub use deep::Deep;
 pub use nfs::has_silent_server;
 pub use nfs::wanted as shares_wanted;
 pub use report::{AUDIT_VERSION, AuditedNode, PathMtu, Protocol, Reach, ReadError, Report, Try, TryResult};
-pub use services::Services;
 pub use swarm::PLACES;
 
 /// One thing that is checked on each node, or on the cluster as a whole.

@@ -54,7 +54,6 @@ const OTHERS: &[(&str, &str)] = &[
     ("src/serve/senders.rs", "the body of a webhook"),
     // These are Docker's, and have no type yet.
     ("agent/src/backup/volume.rs", "`Volume::all`"),
-    ("crates/audit/src/services.rs", "`Services`"),
     ("crates/exec/src/apply/stack/images.rs", "a platform for `Resolved`"),
     ("crates/exec/src/apply/stack/versions.rs", "the labels and drivers of a `FileObject`"),
     ("crates/plan/src/plan/volumes.rs", "the rights in `VolumeAction::Plugin`"),

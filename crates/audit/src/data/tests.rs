@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use skep_agent::facts::inspection::nfs::databases::Database;
 use skep_agent::facts::inspection::nfs::kept::Kept;
 use skep_agent::host::mounts::rows;
+use skep_docker::{SwarmSnapshot, read_all};
 use skep_inventory::Surroundings;
 use skep_inventory::model::Placed;
 
@@ -13,22 +14,21 @@ use super::databases::DATABASES;
 use super::moved::MOVED;
 use super::replaced::REPLACED;
 use crate::audited::{Audited, cluster};
-use crate::services::Services;
 
 /// The service `shop_db` with these mounts and constraints. Its task runs on n2.
-fn services(mode: &str, mounts: Value, constraints: &[&str]) -> Services {
+fn services(mode: &str, mounts: Value, constraints: &[&str]) -> SwarmSnapshot {
     let node = |name: &str, role: &str| json!({"ID": format!("id-{name}"), "Spec": {"Role": role, "Labels": {"skep.node": name}}});
     let container = json!({"Mounts": mounts});
     let template = json!({"ContainerSpec": container, "Placement": {"Constraints": constraints}});
     let spec = json!({"Name": "shop_db", "Mode": {mode: {}}, "TaskTemplate": template});
-    Services {
-        networks: Vec::new(),
-        services: vec![json!({"ID": "s1", "Spec": spec})],
-        tasks: vec![
+    SwarmSnapshot {
+        services: read_all([json!({"ID": "s1", "Spec": spec})]),
+        tasks: read_all([
             json!({"ServiceID": "s1", "NodeID": "id-n2"}),
             json!({"ServiceID": "s2", "NodeID": "id-n1"}),
-        ],
-        nodes: vec![node("n1", "manager"), node("n2", "worker"), node("n3", "worker")],
+        ]),
+        members: read_all([node("n1", "manager"), node("n2", "worker"), node("n3", "worker")]),
+        ..SwarmSnapshot::default()
     }
 }
 
@@ -36,7 +36,7 @@ fn bind(path: &str) -> Value {
     json!([{"Type": "bind", "Source": path, "Target": "/data"}])
 }
 
-fn moved(audited: Audited, services: Services) -> Vec<String> {
+fn moved(audited: Audited, services: SwarmSnapshot) -> Vec<String> {
     audited.services(Ok(services)).said(&MOVED)
 }
 

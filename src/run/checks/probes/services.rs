@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_audit::Services;
+use skep_docker::{SwarmSnapshot, read_all};
 use skep_engine::{Api, Error, SOCKET, query};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
@@ -13,18 +13,19 @@ use skep_plan::cluster::ClusterView;
 pub(crate) async fn read(
     view: &ClusterView<'_>,
     sessions: &BTreeMap<NodeName, HostSession>,
-) -> Option<Result<Services, String>> {
+) -> Option<Result<SwarmSnapshot, String>> {
     let session = sessions.get(&view.manager()?)?;
     let api = Api::new(session.dialer(SOCKET));
     Some(services(&api).await.map_err(|error| error.to_string()))
 }
 
-async fn services(api: &Api) -> Result<Services, Error> {
+async fn services(api: &Api) -> Result<SwarmSnapshot, Error> {
     let tasks = format!("/tasks?filters={}", query(r#"{"desired-state":["running"]}"#));
-    Ok(Services {
-        services: api.list("list the services", "/services").await?,
-        tasks: api.list("list the tasks", &tasks).await?,
-        nodes: api.list("list the nodes", "/nodes").await?,
-        networks: api.list("list the networks", "/networks").await?,
+    Ok(SwarmSnapshot {
+        services: read_all(api.list("list the services", "/services").await?),
+        tasks: read_all(api.list("list the tasks", &tasks).await?),
+        members: read_all(api.list("list the nodes", "/nodes").await?),
+        networks: read_all(api.list("list the networks", "/networks").await?),
+        ..SwarmSnapshot::default()
     })
 }
