@@ -96,8 +96,7 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
         deep: deep.as_ref(),
         services,
     };
-    let report =
-        Report::new(inventory.name.clone(), nodes(&view), skep_audit::examine_with(&case, of_trials));
+    let report = Report::new(inventory.name.clone(), nodes(&view), skep_audit::examine(&case, of_trials));
     let report =
         Report { unreachable: unreachable.clone(), obstacles: fleet.obstacles.clone(), reach, ..report };
     let kept = files.tell(&run.reporter, run.id(), &report);

@@ -140,7 +140,11 @@ impl Audited {
 
     /// The whole audit, if `skep up` had this plan.
     pub(crate) fn report_with(&self, plan: &Plan) -> Report {
-        let report = Report::new("home".to_owned(), Vec::new(), self.examined(plan, crate::examine));
+        let report = Report::new(
+            "home".to_owned(),
+            Vec::new(),
+            self.examined(plan, |case| crate::examine(case, Vec::new())),
+        );
         Report { unreachable: self.unreachable.clone(), ..report }
     }
 

@@ -226,12 +226,9 @@ pub fn check(id: &str) -> Option<&'static Check> {
 /// Runs all checks. The worst findings come first, and a new address before all that follows from it.
 /// Of the notes, those with a remedy come first, and the other ones about
 /// the kernel last. Then the order is that of [`CHECKS`].
-pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    examine_with(case, Vec::new())
-}
-
-/// Like [`examine`], with the findings of the trial mounts of shares.
-pub fn examine_with(case: &CheckInput<'_>, of_trials: Vec<Finding>) -> Vec<Finding> {
+///
+/// `of_trials` are the findings of the trial mounts of shares.
+pub fn examine(case: &CheckInput<'_>, of_trials: Vec<Finding>) -> Vec<Finding> {
     let judged = CHECKS.iter().flat_map(|check| {
         (check.examine)(case).into_iter().map(|verdict| Finding { check: check.id.to_owned(), ..verdict })
     });

@@ -47,14 +47,15 @@ fn audit(world: &World, plan: &Plan) -> Report {
     }
     copy.inventory = world.inventory.clone();
     let plan = serde_json::from_value(serde_json::to_value(plan).unwrap()).unwrap();
-    let verdicts = skep_audit::examine(&CheckInput {
+    let case = CheckInput {
         view: &copy.view(),
         plan: Some(&plan),
         unreachable: &BTreeMap::new(),
         reach: None,
         deep: None,
         services: None,
-    });
+    };
+    let verdicts = skep_audit::examine(&case, Vec::new());
     Report::new(world.inventory.name.clone(), Vec::new(), verdicts)
 }
 

@@ -150,7 +150,6 @@ mod tests {
             swarm: "c1".to_owned(),
             node_id: "id".to_owned(),
             address: format!("192.168.2.{index}"),
-            folder: "/var/lib/docker/swarm".into(),
             manager,
             expired: false,
             locked: false,

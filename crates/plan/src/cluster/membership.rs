@@ -77,8 +77,6 @@ pub struct Other {
     pub id: String,
     /// The inventory that it belongs to, if skep made or adopted it.
     pub label: Option<String>,
-    /// The hosts of the inventory that manage it.
-    pub managers: Vec<NodeName>,
 }
 
 /// How a node relates to our swarm.

@@ -1,7 +1,5 @@
 //! What the files of a host say about its swarm membership. skep can read them even if the engine does not answer.
 
-use std::path::PathBuf;
-
 use skep_agent::facts::Engine;
 use skep_agent::facts::engine::log::LogEnd;
 
@@ -17,8 +15,6 @@ pub struct OnDisk {
     pub node_id: String,
     /// The IP address that it advertises.
     pub address: String,
-    /// The folder with these files.
-    pub folder: PathBuf,
     /// Whether its certificate is a manager's.
     pub manager: bool,
     /// Whether its certificate has expired.
@@ -45,7 +41,6 @@ impl OnDisk {
             swarm: certificate.organization,
             node_id: certificate.common_name,
             address: address(host).to_owned(),
-            folder: files.root.clone().unwrap_or_default().join("swarm"),
             locked: files.locked,
             log: files.log,
         })

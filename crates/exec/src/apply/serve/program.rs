@@ -193,12 +193,12 @@ mod tests {
         let mut find = |has, places: &[&Path]| {
             programs.first_fit(&"n1".into(), ARCH, has, places.iter().map(PathBuf::from).collect())
         };
-        let needs = Glibc::needed_by(find(None, &[&own]).unwrap().bytes()).unwrap();
+        let needs = Glibc::needed_by(find(None, &[&own]).unwrap().load().unwrap()).unwrap();
         // Rust's standard library needs at least this one.
         assert!(needs >= Glibc(2, 17), "{needs}");
         let older = Glibc(needs.0, needs.1 - 1);
-        assert!(find(Some(needs), &[&own, other.path()]).unwrap().bytes().starts_with(b"\x7fELF"));
-        assert_eq!(find(Some(older), &[&own, other.path()]).unwrap().bytes(), b"needs no library");
+        assert!(find(Some(needs), &[&own, other.path()]).unwrap().load().unwrap().starts_with(b"\x7fELF"));
+        assert_eq!(find(Some(older), &[&own, other.path()]).unwrap().load().unwrap(), b"needs no library");
         let cause = find(Some(older), &[&own]).unwrap_err().cause;
         assert!(cause.ends_with(&format!("it has {older}, and {} needs {needs}", own.display())));
     }

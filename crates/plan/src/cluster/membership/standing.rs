@@ -52,17 +52,10 @@ pub(super) fn addresses(host: &Host) -> Vec<String> {
 
 pub(super) fn others(managed: &[(&NodeName, &Cluster)], ours: Option<&OurSwarm>) -> Vec<Other> {
     let mut others: Vec<Other> = Vec::new();
-    for (name, cluster) in managed {
-        if ours.is_some_and(|roster| roster.cluster.id == cluster.id) {
-            continue;
-        }
-        match others.iter_mut().find(|other| other.id == cluster.id) {
-            Some(other) => other.managers.push((*name).clone()),
-            None => others.push(Other {
-                id: cluster.id.clone(),
-                label: cluster.labels.get(SWARM_LABEL).cloned(),
-                managers: vec![(*name).clone()],
-            }),
+    for (_, cluster) in managed {
+        let is_ours = ours.is_some_and(|roster| roster.cluster.id == cluster.id);
+        if !is_ours && others.iter().all(|other| other.id != cluster.id) {
+            others.push(Other { id: cluster.id.clone(), label: cluster.labels.get(SWARM_LABEL).cloned() });
         }
     }
     others

@@ -93,8 +93,7 @@ fn a_swarm_without_our_label_is_not_ours() {
     for label in [None, Some("office")] {
         let membership = read(&three().swarm("c1", label, &MEMBERS[..2]));
         assert_eq!(membership.ours, None);
-        let other =
-            Other { id: "c1".to_owned(), label: label.map(str::to_owned), managers: vec!["n1".into()] };
+        let other = Other { id: "c1".to_owned(), label: label.map(str::to_owned) };
         assert_eq!(membership.others, [other]);
         assert!(
             matches!(membership.standing(&"n1".into()), NodeStanding::Foreign { cluster: Some(id), .. } if id == "c1")

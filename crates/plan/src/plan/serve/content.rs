@@ -36,11 +36,6 @@ impl Content {
     pub fn load(&self) -> Result<&[u8], Fault> {
         self.bytes.as_deref().map_err(Fault::clone)
     }
-
-    /// The same, or no bytes after a failure.
-    pub fn bytes(&self) -> &[u8] {
-        self.load().unwrap_or_default()
-    }
 }
 
 impl Default for Content {
