@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::Labels;
-use crate::json::{items, owned, text, texts};
+use crate::json::{items, text, texts};
 use crate::labels::{COMPOSE_HASH, COMPOSE_PROJECT, SERVICE};
 
 states! {
@@ -24,41 +24,11 @@ states! {
 
 /// An item of `/containers/json`.
 #[derive(Debug, Clone)]
-pub struct Container {
-    id: String,
-    name: String,
-    image: String,
-    image_id: String,
-    state: ContainerState,
-    /// The state for people, such as `Up 2 seconds (health: starting)`. Only it has the health and the exit code.
-    status: String,
-    /// In seconds since 1970.
-    created: Option<i64>,
-    labels: Value,
-    ports: Value,
-    networks: Value,
-    mounts: Value,
-    network_mode: String,
-}
+pub struct Container(Value);
 
 impl From<&Value> for Container {
     fn from(json: &Value) -> Self {
-        // Links of other containers give it more names, with a slash in them.
-        let mut names = texts(&json["Names"]).map(|name| name.trim_start_matches('/'));
-        Self {
-            id: owned(&json["Id"]),
-            name: names.find(|name| !name.contains('/')).unwrap_or_default().to_owned(),
-            image: owned(&json["Image"]),
-            image_id: owned(&json["ImageID"]),
-            state: ContainerState::read(text(&json["State"])),
-            status: owned(&json["Status"]),
-            created: json["Created"].as_i64(),
-            labels: json["Labels"].clone(),
-            ports: json["Ports"].clone(),
-            networks: json["NetworkSettings"]["Networks"].clone(),
-            mounts: json["Mounts"].clone(),
-            network_mode: owned(&json["HostConfig"]["NetworkMode"]),
-        }
+        Self(json.clone())
     }
 }
 
@@ -70,17 +40,19 @@ impl Container {
 
     /// Its ID.
     pub fn id(&self) -> &str {
-        &self.id
+        text(&self.0["Id"])
     }
 
     /// Its own name.
     pub fn name(&self) -> &str {
-        &self.name
+        // Links of other containers give it more names, with a slash in them.
+        let mut names = texts(&self.0["Names"]).map(|name| name.trim_start_matches('/'));
+        names.find(|name| !name.contains('/')).unwrap_or_default()
     }
 
     /// Its labels.
     pub fn labels(&self) -> Labels<'_> {
-        Labels(&self.labels)
+        Labels(&self.0["Labels"])
     }
 
     /// Its service. None if it is not a task.
@@ -100,83 +72,84 @@ impl Container {
 
     /// Whether it uses the network of this container, and has none of its own.
     pub fn has_network_of(&self, other: &Self) -> bool {
-        self.network_owner().is_some_and(|owner| owner == other.name || other.id.starts_with(owner))
+        self.network_owner().is_some_and(|owner| owner == other.name() || other.id().starts_with(owner))
     }
 
     /// The ID or the name of the container whose network it uses.
     pub fn network_owner(&self) -> Option<&str> {
-        self.network_mode.strip_prefix("container:")
+        text(&self.0["HostConfig"]["NetworkMode"]).strip_prefix("container:")
     }
 
     /// Its state.
     pub fn state(&self) -> ContainerState {
-        self.state
+        ContainerState::read(text(&self.0["State"]))
     }
 
-    /// Its state for people, which [`Activity`](crate::Activity) reads.
+    /// Its state for people, such as `Up 2 seconds (health: starting)`. Only this text has the health and the exit code, which
+    /// [`Activity`](crate::Activity) reads.
     pub fn status(&self) -> &str {
-        &self.status
+        text(&self.0["Status"])
     }
 
     /// The name of its image.
     pub fn image(&self) -> &str {
-        &self.image
+        text(&self.0["Image"])
     }
 
     /// The ID of its image.
     pub fn image_id(&self) -> &str {
-        &self.image_id
+        text(&self.0["ImageID"])
     }
 
     /// Whether it runs, and is not frozen.
     pub fn is_running(&self) -> bool {
-        self.state == ContainerState::Running
+        self.state() == ContainerState::Running
     }
 
     /// Whether it is frozen.
     pub fn is_paused(&self) -> bool {
-        self.state == ContainerState::Paused
+        self.state() == ContainerState::Paused
     }
 
     /// Whether it has processes, frozen or not.
     pub fn is_alive(&self) -> bool {
-        matches!(self.state, ContainerState::Running | ContainerState::Paused | ContainerState::Restarting)
+        matches!(self.state(), ContainerState::Running | ContainerState::Paused | ContainerState::Restarting)
     }
 
     /// Whether it has run, and has ended.
     pub fn has_exited(&self) -> bool {
-        self.state == ContainerState::Exited
+        self.state() == ContainerState::Exited
     }
 
     /// Whether it has ended with 0.
     pub fn has_succeeded(&self) -> bool {
-        self.status.starts_with("Exited (0)")
+        self.status().starts_with("Exited (0)")
     }
 
     /// Whether its health check has yet to give its first result.
     pub fn awaits_health(&self) -> bool {
-        self.status.ends_with("(health: starting)")
+        self.status().ends_with("(health: starting)")
     }
 
     /// When it was created, in seconds since 1970. None if it has been started.
     pub fn waits_since(&self) -> Option<i64> {
-        if self.state == ContainerState::Created { self.created } else { None }
+        if self.state() == ContainerState::Created { self.0["Created"].as_i64() } else { None }
     }
 
     /// Its ports of the host, such as `53/udp`.
     pub fn ports(&self) -> impl Iterator<Item = String> {
-        items(&self.ports).map(|port| format!("{}/{}", port["PublicPort"], text(&port["Type"])))
+        items(&self.0["Ports"]).map(|port| format!("{}/{}", port["PublicPort"], text(&port["Type"])))
     }
 
     /// The names and IDs of its networks.
     pub fn networks(&self) -> impl Iterator<Item = (&str, &str)> {
-        let all = self.networks.as_object().into_iter().flatten();
+        let all = self.0["NetworkSettings"]["Networks"].as_object().into_iter().flatten();
         all.map(|(name, endpoint)| (name.as_str(), text(&endpoint["NetworkID"])))
     }
 
     /// Its mounts.
     pub fn mounts(&self) -> impl Iterator<Item = ContainerMount<'_>> {
-        items(&self.mounts).map(ContainerMount)
+        items(&self.0["Mounts"]).map(ContainerMount)
     }
 }
 

@@ -1,8 +1,8 @@
 //! Docker's objects as types. With the conversion of compose files and its inverse, this is the only place that names the
 //! fields of the engine's API.
 //!
-//! Services, tasks, members, networks, configs and containers are read once, with `From<Value>`. A missing field reads as
-//! empty, `false` or `None`. An object keeps its JSON only to give it back whole.
+//! Services, tasks, members, networks, configs and containers keep their JSON, and their methods read it. A missing field
+//! reads as empty, `false` or `None`. Only the fields that searches compare for each task are read in advance.
 //!
 //! A `Spec` stays a document: a service that skep changes and sends back must keep the fields that skep does not know, and
 //! the swarm compares specifications exactly. Views such as `Mount<'_>` borrow a part of such a document.

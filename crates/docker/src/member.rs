@@ -56,47 +56,23 @@ states! {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
     id: String,
-    hostname: String,
     role: MemberRole,
     availability: Availability,
     state: MemberState,
     address: String,
     labels: Value,
-    /// None for a worker.
-    manager: Option<ManagerStatus>,
-    /// What its engine has said about itself.
-    description: Arc<Value>,
-    #[cfg(feature = "controller")]
-    updated: jiff::Timestamp,
     json: Arc<Value>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct ManagerStatus {
-    address: String,
-    is_leader: bool,
-    reachability: Reachability,
 }
 
 impl From<Value> for Member {
     fn from(json: Value) -> Self {
-        let manager = &json["ManagerStatus"];
         Self {
             id: owned(&json["ID"]),
-            hostname: owned(&json["Description"]["Hostname"]),
             role: MemberRole::read(text(&json["Spec"]["Role"])),
             availability: Availability::read(text(&json["Spec"]["Availability"])),
             state: MemberState::read(text(&json["Status"]["State"])),
-            address: Self::real_address(text(&json["Status"]["Addr"]), text(&manager["Addr"])),
+            address: Self::real_address(text(&json["Status"]["Addr"]), text(&json["ManagerStatus"]["Addr"])),
             labels: json["Spec"]["Labels"].clone(),
-            manager: manager.is_object().then(|| ManagerStatus {
-                address: owned(&manager["Addr"]),
-                is_leader: manager["Leader"] == true,
-                reachability: Reachability::read(text(&manager["Reachability"])),
-            }),
-            description: Arc::new(json["Description"].clone()),
-            #[cfg(feature = "controller")]
-            updated: crate::swarm::time(&json["UpdatedAt"]),
             json: Arc::new(json),
         }
     }
@@ -117,7 +93,7 @@ impl Member {
 
     /// Its hostname. Several nodes may have the same one.
     pub fn hostname(&self) -> &str {
-        &self.hostname
+        text(&self.json["Description"]["Hostname"])
     }
 
     /// Its name in the inventory.
@@ -127,13 +103,13 @@ impl Member {
 
     /// Its name in the inventory, or else its hostname.
     pub fn name(&self) -> &str {
-        self.inventory_name().unwrap_or(&self.hostname)
+        self.inventory_name().unwrap_or_else(|| self.hostname())
     }
 
     /// When its record was last changed. For a node that is down, that is usually when the swarm gave it up.
     #[cfg(feature = "controller")]
     pub fn updated(&self) -> jiff::Timestamp {
-        self.updated
+        crate::swarm::time(&self.json["UpdatedAt"])
     }
 
     /// Its labels in the swarm.
@@ -209,37 +185,38 @@ impl Member {
 
     /// The address and the port of a manager. Empty for a worker.
     pub fn manager_address(&self) -> &str {
-        self.manager.as_ref().map_or("", |manager| &manager.address)
+        text(&self.json["ManagerStatus"]["Addr"])
     }
 
     /// Whether it leads the swarm.
     pub fn is_leader(&self) -> bool {
-        self.manager.as_ref().is_some_and(|manager| manager.is_leader)
+        self.json["ManagerStatus"]["Leader"] == true
     }
 
     /// None for a worker.
     pub fn reachability(&self) -> Option<Reachability> {
-        self.manager.as_ref().map(|manager| manager.reachability)
+        let manager = &self.json["ManagerStatus"];
+        manager.is_object().then(|| Reachability::read(text(&manager["Reachability"])))
     }
 
     /// What it offers to tasks. None if it has not reported that yet.
     pub fn resources(&self) -> Option<Resources<'_>> {
-        Some(resources::read(&self.description["Resources"])).filter(|all| !all.is_empty())
+        Some(resources::read(&self.json["Description"]["Resources"])).filter(|all| !all.is_empty())
     }
 
     /// Its architecture and system.
     pub fn platform(&self) -> Platform<'_> {
-        Platform(&self.description["Platform"])
+        Platform(&self.json["Description"]["Platform"])
     }
 
     /// The labels of its engine.
     pub fn engine_labels(&self) -> Labels<'_> {
-        Labels(&self.description["Engine"]["Labels"])
+        Labels(&self.json["Description"]["Engine"]["Labels"])
     }
 
     /// The version of its engine.
     pub fn engine_version(&self) -> &str {
-        text(&self.description["Engine"]["EngineVersion"])
+        text(&self.json["Description"]["Engine"]["EngineVersion"])
     }
 
     /// The names of its volume plugins.
@@ -253,14 +230,15 @@ impl Member {
     }
 
     fn plugins(&self, kind: &str) -> Vec<&str> {
-        let plugins = items(&self.description["Engine"]["Plugins"]).filter(|plugin| plugin["Type"] == kind);
+        let plugins =
+            items(&self.json["Description"]["Engine"]["Plugins"]).filter(|plugin| plugin["Type"] == kind);
         plugins.filter_map(|plugin| plugin["Name"].as_str()).collect()
     }
 
     /// Whether the swarm's current root has signed its certificate. None if either of them has not reported its root.
     pub fn has_root_of(&self, swarm: crate::ClusterInfo<'_>) -> Option<bool> {
         let is_reported = |root: &Value| root.as_object().is_some_and(|fields| !fields.is_empty());
-        let own = &self.description["TLSInfo"];
+        let own = &self.json["Description"]["TLSInfo"];
         (is_reported(own) && is_reported(swarm.root())).then(|| own == swarm.root())
     }
 }

@@ -2,24 +2,15 @@
 
 use serde_json::Value;
 
-use crate::json::{items, owned, texts};
+use crate::json::{items, text, texts};
 
 /// An item of `/images/json`.
 #[derive(Debug)]
-pub struct StoredImage {
-    id: String,
-    names: Vec<String>,
-    bytes: u64,
-}
+pub struct StoredImage(Value);
 
 impl From<&Value> for StoredImage {
     fn from(json: &Value) -> Self {
-        let names = texts(&json["RepoTags"]).chain(texts(&json["RepoDigests"]));
-        Self {
-            id: owned(&json["Id"]),
-            names: names.filter(|name| !name.starts_with('<')).map(str::to_owned).collect(),
-            bytes: json["Size"].as_u64().unwrap_or_default(),
-        }
+        Self(json.clone())
     }
 }
 
@@ -31,16 +22,17 @@ impl StoredImage {
 
     /// Its ID in the engine.
     pub fn id(&self) -> &str {
-        &self.id
+        text(&self.0["Id"])
     }
 
     /// Its names with tags, then those with digests.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.names.iter().map(String::as_str)
+        let names = texts(&self.0["RepoTags"]).chain(texts(&self.0["RepoDigests"]));
+        names.filter(|name| !name.starts_with('<'))
     }
 
     /// Its size. Layers that it shares with other images count too.
     pub fn bytes(&self) -> u64 {
-        self.bytes
+        self.0["Size"].as_u64().unwrap_or_default()
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::time;
-use crate::json::{owned, text};
+use super::{time, version};
+use crate::json::text;
 use crate::{Labelled, Labels};
 
 /// Configs or secrets.
@@ -47,22 +47,12 @@ impl ConfigKind {
 /// An item of `/configs` or `/secrets`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    id: String,
-    name: String,
-    version: u64,
-    created: Timestamp,
     json: Arc<Value>,
 }
 
 impl From<Value> for Config {
     fn from(json: Value) -> Self {
-        Self {
-            id: owned(&json["ID"]),
-            name: owned(&json["Spec"]["Name"]),
-            version: super::version(&json),
-            created: time(&json["CreatedAt"]),
-            json: Arc::new(json),
-        }
+        Self { json: Arc::new(json) }
     }
 }
 
@@ -97,12 +87,12 @@ impl Config {
 
     /// Its ID.
     pub fn id(&self) -> &str {
-        &self.id
+        text(&self.json["ID"])
     }
 
     /// Its name.
     pub fn name(&self) -> &str {
-        &self.name
+        text(&self.json["Spec"]["Name"])
     }
 
     /// Its labels.
@@ -112,7 +102,7 @@ impl Config {
 
     /// When it was made.
     pub fn created(&self) -> Timestamp {
-        self.created
+        time(&self.json["CreatedAt"])
     }
 
     /// The content of a config, in base64.
@@ -130,7 +120,7 @@ impl Config {
     /// The path of a request that creates a config, or changes the labels of `old` unless somebody else has done so.
     pub fn write_path(old: Option<&Self>) -> String {
         old.map_or("/configs/create".to_owned(), |old| {
-            format!("/configs/{}/update?version={}", old.id(), old.version)
+            format!("/configs/{}/update?version={}", old.id(), version(&old.json))
         })
     }
 }

@@ -5,35 +5,18 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::filled;
-use crate::json::{items, owned};
+use crate::json::{items, text};
 use crate::{Labelled, Labels};
 
 /// An item of `/networks`, or the specification of a new network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Network {
-    id: String,
-    name: String,
-    driver: String,
-    is_ingress: bool,
-    is_encrypted: bool,
-    is_unallocated: bool,
-    subnets: Vec<String>,
     json: Arc<Value>,
 }
 
 impl From<Value> for Network {
     fn from(json: Value) -> Self {
-        let subnets = items(&json["IPAM"]["Config"]).filter_map(|pool| filled(&pool["Subnet"]));
-        Self {
-            id: owned(&json["Id"]),
-            name: owned(&json["Name"]),
-            driver: owned(&json["Driver"]),
-            is_ingress: json["Ingress"] == true,
-            is_encrypted: json["Options"].get("encrypted").is_some(),
-            is_unallocated: json["Scope"] == "swarm" && json["Driver"] == "",
-            subnets: subnets.map(str::to_owned).collect(),
-            json: Arc::new(json),
-        }
+        Self { json: Arc::new(json) }
     }
 }
 
@@ -48,27 +31,27 @@ impl Labelled for Network {
 impl Network {
     /// Its ID.
     pub fn id(&self) -> &str {
-        &self.id
+        text(&self.json["Id"])
     }
 
     /// Its name.
     pub fn name(&self) -> &str {
-        &self.name
+        text(&self.json["Name"])
     }
 
     /// Whether requests to published ports reach their tasks through it.
     pub fn is_ingress(&self) -> bool {
-        self.is_ingress
+        self.json["Ingress"] == true
     }
 
     /// Whether its packets are encrypted between nodes.
     pub fn is_encrypted(&self) -> bool {
-        self.is_encrypted
+        self.json["Options"].get("encrypted").is_some()
     }
 
     /// Whether it has the driver `overlay`.
     pub fn is_overlay(&self) -> bool {
-        self.driver == "overlay"
+        self.json["Driver"] == "overlay"
     }
 
     /// Whether containers may join it that are not tasks.
@@ -78,12 +61,12 @@ impl Network {
 
     /// Whether the swarm has accepted it, but has given it no addresses. Its tasks stay `new`.
     pub fn is_unallocated(&self) -> bool {
-        self.is_unallocated
+        self.json["Scope"] == "swarm" && self.json["Driver"] == ""
     }
 
     /// Its subnets.
     pub fn subnets(&self) -> Vec<&str> {
-        self.subnets.iter().map(String::as_str).collect()
+        items(&self.json["IPAM"]["Config"]).filter_map(|pool| filled(&pool["Subnet"])).collect()
     }
 
     /// Whether its containers cannot reach other networks through it.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::scheduled::{RunState, take_run};
-use super::{Port, Spec, Task, time};
+use super::{Port, Spec, Task, job_run, time};
 use crate::json::{owned, text};
 use crate::{Labelled, Labels};
 
@@ -15,15 +15,8 @@ use crate::{Labelled, Labels};
 pub struct Service {
     id: String,
     name: String,
-    version: u64,
-    created: Timestamp,
-    updated: Timestamp,
     update: UpdateState,
-    update_began: Option<Timestamp>,
-    /// The number of the newest run of a job.
-    job_run: Option<u64>,
     scheduled_run: RunState,
-    /// It also has the specifications and the ports, which are documents.
     json: Arc<Value>,
 }
 
@@ -96,12 +89,7 @@ impl From<Value> for Service {
             scheduled_run,
             id: owned(&json["ID"]),
             name: owned(&json["Spec"]["Name"]),
-            version: super::version(&json),
-            created: time(&json["CreatedAt"]),
-            updated: time(&json["UpdatedAt"]),
             update: UpdateState::of(&json),
-            update_began: text(&json["UpdateStatus"]["StartedAt"]).parse().ok(),
-            job_run: super::job_run(&json["JobStatus"]),
             json: Arc::new(json),
         }
     }
@@ -156,22 +144,22 @@ impl Service {
 
     /// The number that changes with each change of it.
     pub fn version(&self) -> u64 {
-        self.version
+        super::version(&self.json)
     }
 
     /// The path of a request that changes it, unless somebody else has done so.
     pub fn update_path(&self) -> String {
-        format!("/services/{}/update?version={}", self.id, self.version)
+        format!("/services/{}/update?version={}", self.id, self.version())
     }
 
     /// When it was made.
     pub fn created(&self) -> Timestamp {
-        self.created
+        time(&self.json["CreatedAt"])
     }
 
     /// When it was last changed.
     pub fn updated(&self) -> Timestamp {
-        self.updated
+        time(&self.json["UpdatedAt"])
     }
 
     /// How far its last update is.
@@ -181,7 +169,7 @@ impl Service {
 
     /// When that update began.
     pub fn update_began(&self) -> Option<Timestamp> {
-        self.update_began
+        text(&self.json["UpdateStatus"]["StartedAt"]).parse().ok()
     }
 
     /// None if its specification does not come from a rollback. Only a rollback leaves no previous specification.
@@ -203,7 +191,7 @@ impl Service {
 
     /// Whether one of its tasks belongs to its newest run. Only a job has several.
     pub fn is_newest_run(&self, task: &Task) -> bool {
-        task.job_run == self.job_run
+        job_run(task.json()) == job_run(&self.json["JobStatus"])
     }
 
     /// The number of the newest run of a job with a schedule.

@@ -59,18 +59,10 @@ pub struct Task {
     id: String,
     service_id: String,
     node_id: Option<String>,
-    slot: Option<u64>,
     created: Timestamp,
     state: TaskState,
     since: Timestamp,
     desired_state: TaskState,
-    error: Option<String>,
-    message: Option<String>,
-    container_id: Option<String>,
-    exit_code: Option<i64>,
-    /// The number of its run, if it belongs to a job.
-    pub(super) job_run: Option<u64>,
-    /// It also has the template and the ports, which are documents.
     json: Arc<Value>,
 }
 
@@ -81,16 +73,10 @@ impl From<Value> for Task {
             id: owned(&json["ID"]),
             service_id: owned(&json["ServiceID"]),
             node_id: filled(&json["NodeID"]).map(str::to_owned),
-            slot: json["Slot"].as_u64().filter(|slot| *slot > 0),
             created: time(&json["CreatedAt"]),
             state: TaskState::read(text(&status["State"])),
             since: time(&status["Timestamp"]),
             desired_state: TaskState::read(text(&json["DesiredState"])),
-            error: filled(&status["Err"]).map(str::to_owned),
-            message: status["Message"].as_str().map(str::to_owned),
-            container_id: filled(&status["ContainerStatus"]["ContainerID"]).map(str::to_owned),
-            exit_code: status["ContainerStatus"]["ExitCode"].as_i64(),
-            job_run: super::job_run(&json),
             json: Arc::new(json),
         }
     }
@@ -121,7 +107,7 @@ impl Task {
 
     /// The number of its replica. None for a global service.
     pub fn slot(&self) -> Option<u64> {
-        self.slot
+        self.json["Slot"].as_u64().filter(|slot| *slot > 0)
     }
 
     /// What it runs.
@@ -180,13 +166,13 @@ impl Task {
     /// Whether its engine has ended it. An engine reports 255 after a reboot, and 143 for a container that it has stopped
     /// with itself. If it has also removed that container, it reports no code.
     pub fn has_ended_with_engine(&self) -> bool {
-        let was_stopped = matches!(self.exit_code, Some(255 | 143)) && !self.error_has("unhealthy");
+        let was_stopped = matches!(self.exit_code(), Some(255 | 143)) && !self.error_has("unhealthy");
         was_stopped || self.error_has("No such container")
     }
 
     /// Whether it was killed, as after it has ignored the signal to stop.
     pub fn was_killed(&self) -> bool {
-        self.exit_code == Some(137) && !self.error_has("unhealthy")
+        self.exit_code() == Some(137) && !self.error_has("unhealthy")
     }
 
     /// Whether its node could not get its image.
@@ -196,7 +182,7 @@ impl Task {
 
     /// Whether the scheduler has found no node for it.
     pub fn is_unplaced(&self) -> bool {
-        self.state == TaskState::Pending && self.error.is_some()
+        self.state == TaskState::Pending && self.error().is_some()
     }
 
     /// Whether the scheduler has found no node with its volume plugin.
@@ -227,7 +213,7 @@ impl Task {
 
     /// What went wrong, in the words of the engine.
     pub fn error(&self) -> Option<&str> {
-        self.error.as_deref()
+        filled(&self.json["Status"]["Err"])
     }
 
     /// Whether these words are in its error.
@@ -237,17 +223,17 @@ impl Task {
 
     /// What its node does with it.
     pub fn message(&self) -> Option<&str> {
-        self.message.as_deref()
+        self.json["Status"]["Message"].as_str()
     }
 
     /// The ID of its container, once it has had one.
     pub fn container_id(&self) -> Option<&str> {
-        self.container_id.as_deref()
+        filled(&self.json["Status"]["ContainerStatus"]["ContainerID"])
     }
 
     /// The exit code of its container.
     pub fn exit_code(&self) -> Option<i64> {
-        self.exit_code
+        self.json["Status"]["ContainerStatus"]["ExitCode"].as_i64()
     }
 
     /// The ports that it has on its node.
