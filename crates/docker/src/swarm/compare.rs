@@ -176,10 +176,6 @@ fn collect(prefix: &str, parent: &str, value: &Value, parts: &mut BTreeMap<Strin
                 parts.entry(key).and_modify(|first| *first += &format!(", {text}")).or_insert(text);
             }
         }
-        Value::Array(items) => {
-            let words = items.iter().map(text).collect::<Vec<_>>();
-            parts.insert(prefix.to_owned(), words.join(" "));
-        }
         value => {
             parts.insert(prefix.to_owned(), text(value));
         }

@@ -213,19 +213,9 @@ impl Spec {
                 _ => {}
             }
         }
-        fn is_set(value: &Value, path: &[&str]) -> bool {
-            match (value, path) {
-                (Value::Array(items), _) => items.iter().any(|item| is_set(item, path)),
-                (value, [key, below @ ..]) => is_set(&value[key], below),
-                (value, []) => !value.is_null() && *value != 0,
-            }
-        }
-        if !is_set(&self.json["TaskTemplate"]["ContainerSpec"], feature.path) {
-            return None;
-        }
         let mut reduced = self.json.clone();
-        clear(&mut reduced["TaskTemplate"]["ContainerSpec"], feature.path);
-        Some(Self::from(reduced))
+        clear(&mut reduced, &[&["TaskTemplate", "ContainerSpec"], feature.path].concat());
+        (reduced != self.json).then(|| Self::from(reduced))
     }
 }
 
