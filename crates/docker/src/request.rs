@@ -37,12 +37,6 @@ pub fn config_of_labels(name: &str, labels: &Value) -> Value {
     json!({ "Name": name, "Labels": labels, "Data": "Cg==" })
 }
 
-/// A request to join, for a member that takes no tasks at first.
-pub fn paused(mut join: Value) -> Value {
-    join["Availability"] = "pause".into();
-    join
-}
-
 /// Unlocks a manager.
 pub fn unlock(key: &str) -> Value {
     json!({ "UnlockKey": key })

@@ -23,24 +23,6 @@ pub struct Tokens {
     pub manager: SecretString,
 }
 
-/// Which secrets the managers replace in a request.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Replace {
-    Nothing,
-    Tokens,
-    UnlockKey,
-}
-
-impl Replace {
-    pub(super) fn query(self) -> &'static str {
-        match self {
-            Self::Nothing => "",
-            Self::Tokens => "&rotateWorkerToken=true&rotateManagerToken=true",
-            Self::UnlockKey => "&rotateManagerUnlockKey=true",
-        }
-    }
-}
-
 /// How far the replacement of the root certificate is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RootChange {
@@ -71,7 +53,8 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn replace_tokens(&self) -> Result<(), Error> {
-        self.update_swarm("replace the join tokens", Replace::Tokens, |_| ()).await.map(drop)
+        let options = "&rotateWorkerToken=true&rotateManagerToken=true";
+        self.update("replace the join tokens", "/swarm", options, &|_| ()).await.map(drop)
     }
 
     /// Sets whether managers need the unlock key whenever their engine starts. Returns how it was before.
@@ -80,7 +63,7 @@ impl Engine {
     /// Fails if the engine refuses.
     pub async fn set_autolock(&self, on: bool) -> Result<bool, Error> {
         let lock = |swarm: &mut Settings| swarm.set_autolock(on);
-        Ok(self.update_swarm("change the lock of the swarm", Replace::Nothing, lock).await?.has_autolock())
+        Ok(self.update_swarm("change the lock of the swarm", lock).await?.has_autolock())
     }
 
     /// Replaces the unlock key. Managers that are off still need the old one.
@@ -88,7 +71,9 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn replace_unlock_key(&self) -> Result<(), Error> {
-        self.update_swarm("replace the unlock key", Replace::UnlockKey, |_| ()).await.map(drop)
+        self.update("replace the unlock key", "/swarm", "&rotateManagerUnlockKey=true", &|_| ())
+            .await
+            .map(drop)
     }
 
     /// The key that managers need whenever their engine starts. None if they need none.
@@ -140,7 +125,7 @@ impl Engine {
             swarm.set_label(ROOT_LABEL, &format!("{now} {issuer}"));
             swarm.set_rotations(before + 1);
         };
-        self.update_swarm(DOING, Replace::Nothing, renew).await?;
+        self.update_swarm(DOING, renew).await?;
         Ok(issuer)
     }
 
@@ -150,7 +135,7 @@ impl Engine {
     /// Fails if the engine refuses.
     pub async fn end_root_change(&self) -> Result<(), Error> {
         let end = |swarm: &mut Settings| drop(swarm.remove_label(ROOT_LABEL));
-        self.update_swarm("replace the root certificate", Replace::Nothing, end).await.map(drop)
+        self.update_swarm("replace the root certificate", end).await.map(drop)
     }
 
     /// How far the replacement of the root certificate is. `before` is the [issuer](Self::issuer) before it.

@@ -28,9 +28,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use secrecy::{ExposeSecret, SecretString};
-use serde_json::Value;
 use skep_agent::facts::{SwarmState, SwarmView};
-use skep_docker::{GatewayBridge, Info};
+use skep_docker::{Availability, GatewayBridge, Info};
 use skep_plan::cluster::{SWARM_LABEL, TASK_HISTORY_LABEL};
 
 pub use api::{Api, query};
@@ -125,9 +124,19 @@ impl Engine {
         remotes: Vec<String>,
         token: &SecretString,
         binding: &Binding,
+        availability: Availability,
     ) -> Result<(), Error> {
         self.make_gateway_bridge(binding).await?;
-        self.join(&binding.request().join(&remotes, token.expose_secret())).await
+        let request = binding.request().join(&remotes, token.expose_secret(), availability);
+        match self.api.post("join", "/swarm/join", &request, None).await {
+            Ok(_) => self.await_active().await,
+            Err(error) if error.leaves_join_open() => match self.await_active().await {
+                // The join has not started at all. The first error says why.
+                Err(Error::NotJoined { cause }) if cause.is_empty() => Err(error),
+                other => other,
+            },
+            Err(error) => Err(error),
+        }
     }
 
     /// Creates the members' `docker_gwbridge`, unless the engine has one. At the join, it would create its own.
@@ -140,19 +149,6 @@ impl Engine {
         }
         let request = GatewayBridge::request(&bridge.subnets, &bridge.options);
         self.api.post(DOING, "/networks/create", &request, None).await.map(drop)
-    }
-
-    /// Sends a request to join, and waits for its end.
-    async fn join(&self, request: &Value) -> Result<(), Error> {
-        match self.api.post("join", "/swarm/join", request, None).await {
-            Ok(_) => self.await_active().await,
-            Err(error) if error.leaves_join_open() => match self.await_active().await {
-                // The join has not started at all. The first error says why.
-                Err(Error::NotJoined { cause }) if cause.is_empty() => Err(error),
-                other => other,
-            },
-            Err(error) => Err(error),
-        }
     }
 
     /// Waits until a join in the background has ended.

@@ -5,11 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_agent::facts::SwarmNode;
 use skep_docker::{Member, MemberRole, Reachability, Settings};
 use skep_inventory::model::Role;
+use skep_plan::cluster::TASK_HISTORY_LABEL;
 use skep_plan::cluster::membership::{can_vote, is_manager, is_reachable, is_ready};
 use skep_plan::cluster::quorum::{Managers, Shift};
-use skep_plan::cluster::{SWARM_LABEL, TASK_HISTORY_LABEL};
 
-use super::keys::Replace;
 use super::{Engine, Error};
 
 impl Engine {
@@ -142,35 +141,19 @@ impl Engine {
         removed.await
     }
 
-    /// Sets the label that assigns the swarm to the inventory `name`. The engine must be a manager.
-    ///
-    /// # Errors
-    /// Fails if the engine refuses.
-    pub async fn adopt(&self, name: &str) -> Result<(), Error> {
-        self.label_swarm(SWARM_LABEL, name).await
-    }
-
     /// Sets a label of the swarm itself. The engine must be a manager.
     ///
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn label_swarm(&self, key: &str, value: &str) -> Result<(), Error> {
         let label = |swarm: &mut Settings| swarm.set_label(key, value);
-        self.update_swarm("label the swarm", Replace::Nothing, label).await.map(drop)
-    }
-
-    /// Removes the label of [`Engine::adopt`]. The engine must be a manager.
-    ///
-    /// # Errors
-    /// Fails if the engine refuses.
-    pub async fn release(&self) -> Result<(), Error> {
-        self.unlabel_swarm(SWARM_LABEL).await
+        self.update_swarm("label the swarm", label).await.map(drop)
     }
 
     /// Removes a label of the swarm. The engine must be a manager.
     pub async fn unlabel_swarm(&self, key: &str) -> Result<(), Error> {
         let unlabel = |swarm: &mut Settings| drop(swarm.remove_label(key));
-        self.update_swarm("remove the label of the swarm", Replace::Nothing, unlabel).await.map(drop)
+        self.update_swarm("remove the label of the swarm", unlabel).await.map(drop)
     }
 
     /// Sets how many finished tasks the swarm keeps per slot. Returns the number before. The engine must be a manager.
@@ -187,7 +170,7 @@ impl Engine {
                 swarm.set_label(TASK_HISTORY_LABEL, &original);
             }
         };
-        Ok(self.update_swarm("set the swarm's options", Replace::Nothing, keep).await?.task_history())
+        Ok(self.update_swarm("set the swarm's options", keep).await?.task_history())
     }
 
     /// The records of all members. A manager that is just becoming or no longer the leader may return an empty list
@@ -210,19 +193,18 @@ impl Engine {
         self.update(doing, &format!("/nodes/{node_id}"), "", &change).await
     }
 
-    /// Changes the settings of the swarm, and replaces secrets if wanted. Returns the settings before the change.
+    /// Changes the settings of the swarm. Returns the settings before the change.
     pub(super) async fn update_swarm(
         &self,
         doing: &'static str,
-        replace: Replace,
         change: impl Fn(&mut Settings),
     ) -> Result<Settings, Error> {
-        self.update(doing, "/swarm", replace.query(), &change).await
+        self.update(doing, "/swarm", "", &change).await
     }
 
     /// Reads settings, changes them and writes them back. Tries again if somebody else has changed them in between. With
     /// `options` for its query, the request is sent although the settings stay.
-    async fn update(
+    pub(super) async fn update(
         &self,
         doing: &'static str,
         object: &str,

@@ -1,11 +1,10 @@
 //! A swarm that was started from a backup, and whose members are paused until the restore is finished.
 
 use futures_util::future::try_join_all;
-use secrecy::{ExposeSecret, SecretString};
-use skep_docker::{Availability, ClusterInfo, Settings, request};
+use skep_docker::{Availability, ClusterInfo, Settings};
 use skep_plan::cluster::restoring::RESTORING_LABEL;
 
-use super::{Api, Binding, Engine, Error, drain};
+use super::{Api, Engine, Error, drain};
 
 impl Api {
     /// Whether a restore of the swarm is not finished. The engine must be a manager.
@@ -20,20 +19,6 @@ impl Api {
 }
 
 impl Engine {
-    /// As [`Engine::join_at`], but the new member takes no tasks.
-    ///
-    /// # Errors
-    /// Fails if the engine refuses, gives up, or does not finish in time.
-    pub async fn join_paused_at(
-        &self,
-        remotes: Vec<String>,
-        token: &SecretString,
-        binding: &Binding,
-    ) -> Result<(), Error> {
-        self.make_gateway_bridge(binding).await?;
-        self.join(&request::paused(binding.request().join(&remotes, token.expose_secret()))).await
-    }
-
     /// Activates these members at once, so that the tasks spread over all of them. Then notes that the restore is
     /// finished. The engine must be a manager.
     ///

@@ -147,7 +147,10 @@ async fn a_join_that_times_out_is_waited_for_and_not_repeated() {
     ]);
     let engine = fake.connect(EAGER).await.unwrap();
     let binding = Binding::usual(ip("192.168.2.2"));
-    engine.join_at(vec!["192.168.2.1:2377".to_owned()], &TOKEN.into(), &binding).await.unwrap();
+    engine
+        .join_at(vec!["192.168.2.1:2377".to_owned()], &TOKEN.into(), &binding, Availability::Active)
+        .await
+        .unwrap();
     assert_eq!(fake.paths(), ["POST /swarm/join", "GET /info", "GET /info", "GET /info"]);
     let body = json!({
         "ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": "192.168.2.2:2377", "RemoteAddrs": ["192.168.2.1:2377"],
@@ -165,7 +168,10 @@ async fn a_join_whose_relay_broke_is_waited_for() {
         ("GET /info", || info("active", "")),
     ]);
     let engine = fake.connect(EAGER).await.unwrap();
-    engine.join_at(Vec::new(), &TOKEN.into(), &Binding::usual(ip("192.168.2.2"))).await.unwrap();
+    engine
+        .join_at(Vec::new(), &TOKEN.into(), &Binding::usual(ip("192.168.2.2")), Availability::Active)
+        .await
+        .unwrap();
     assert_eq!(fake.paths().iter().filter(|path| *path == "POST /swarm/join").count(), 1);
 }
 
@@ -241,8 +247,10 @@ async fn joins_that_fail_tell_why_without_the_token() {
     ];
     for (case, fake, words) in table {
         let engine = fake.connect(ONCE).await.unwrap();
-        let error =
-            engine.join_at(Vec::new(), &TOKEN.into(), &Binding::usual(ip("192.168.2.2"))).await.unwrap_err();
+        let error = engine
+            .join_at(Vec::new(), &TOKEN.into(), &Binding::usual(ip("192.168.2.2")), Availability::Active)
+            .await
+            .unwrap_err();
         assert!(error.to_string().contains(words), "{case}: {error}");
         assert!(!format!("{error:?} {error}").contains(&TOKEN[7..]), "{case}");
     }
@@ -527,7 +535,7 @@ async fn the_swarms_own_options_are_changed_beside_others() {
     };
     let fake = Fake::new(move |asked| if asked.method == "GET" { swarm() } else { ok(Value::Null) });
     let engine = fake.connect(EAGER).await.unwrap();
-    engine.adopt("home").await.unwrap();
+    engine.label_swarm(SWARM_LABEL, "home").await.unwrap();
     engine.configure(2).await.unwrap();
     engine.configure(5).await.unwrap();
     let path = &fake.paths()[1];

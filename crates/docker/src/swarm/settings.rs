@@ -162,7 +162,10 @@ impl MembershipRequest {
     }
 
     /// Joins the swarm of the managers at `remotes`.
-    pub fn join(mut self, remotes: &[String], token: &str) -> Value {
+    pub fn join(mut self, remotes: &[String], token: &str, availability: Availability) -> Value {
+        if availability != Availability::Active {
+            self.0["Availability"] = availability.as_str().into();
+        }
         self.0["RemoteAddrs"] = remotes.into();
         self.0["JoinToken"] = token.into();
         self.0

@@ -6,7 +6,7 @@ use skep_agent::resource::swarm_addresses::Addresses;
 use skep_engine::{Engine, Error};
 use skep_gate::Moment;
 use skep_inventory::model::{NodeName, Role};
-use skep_plan::cluster::Holdings;
+use skep_plan::cluster::{Holdings, SWARM_LABEL};
 use skep_plan::plan::swarm::{SwarmAction, SwarmReceipt};
 
 use super::{Attempt, StepError, keep_labels, labels_receipt};
@@ -113,12 +113,12 @@ impl Executor<'_> {
             SetLock { on } => self.tell(node, async |manager| manager.set_autolock(*on).await).await,
             ReplaceUnlockKey => self.tell(node, Engine::replace_unlock_key).await,
             Adopt { name } | Rename { to: name, .. } => {
-                self.tell(node, async |manager| manager.adopt(name).await).await
+                self.tell(node, async |manager| manager.label_swarm(SWARM_LABEL, name).await).await
             }
             KeepLabels { name, labels } => {
                 self.tell(node, async |manager| keep_labels(manager, name, labels).await).await
             }
-            Release { .. } => self.tell(node, Engine::release).await,
+            Release { .. } => self.tell(node, async |manager| manager.unlabel_swarm(SWARM_LABEL).await).await,
             Configure { task_history } => {
                 let before = self.ask(node, async |manager| manager.configure(*task_history).await).await?;
                 Ok(before.map(|before| SwarmReceipt::TaskHistory { before }))

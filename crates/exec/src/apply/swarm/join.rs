@@ -131,11 +131,9 @@ impl Attempt<'_> {
                 let tokens = manager.tokens().await?;
                 let token = if role == Role::Manager { tokens.manager } else { tokens.worker };
                 let remotes = manager.manager_addresses().await?;
-                if manager.api().is_restoring().await? {
-                    own.join_paused_at(remotes, &token, &binding).await?;
-                } else {
-                    own.join_at(remotes, &token, &binding).await?;
-                }
+                let is_restoring = manager.api().is_restoring().await?;
+                let availability = if is_restoring { Availability::Pause } else { Availability::Active };
+                own.join_at(remotes, &token, &binding, availability).await?;
             }
             // A manager must be ready before the next one joins, or two could be missing at the same time. If the join
             // was requested earlier, only the manager can tell whether the node has joined this swarm.
