@@ -127,9 +127,10 @@ impl KeyFile {
     }
 
     fn unlocked(key: PrivateKey) -> Self {
+        let public = Some(key.public_key().clone());
         match SigningKey::new(key) {
             Ok(key) => Self::Ready(Arc::new(key)),
-            Err(unfit) => Self::NeedsAgent { public: Some(unfit.public), why: unfit.why },
+            Err(why) => Self::NeedsAgent { public, why },
         }
     }
 
@@ -208,7 +209,7 @@ impl Locked {
             let public = public_path(&self.path);
             return Err(Refused::Unfit(format!("its public key is not the one in {}", public.display())));
         }
-        SigningKey::new(key).map(Arc::new).map_err(|unfit| Refused::Unfit(unfit.why))
+        SigningKey::new(key).map(Arc::new).map_err(Refused::Unfit)
     }
 }
 

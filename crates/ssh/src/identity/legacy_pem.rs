@@ -2,14 +2,14 @@
 
 use aes::cipher::block_padding::Pkcs7;
 use aes::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit};
-use russh::keys::PrivateKey;
-use russh::keys::pkcs8::decode_pkcs8;
 use russh::keys::ssh_encoding::base64::{Base64, Encoding};
+use russh::keys::{PrivateKey, decode_secret_key};
 use secrecy::{ExposeSecret, SecretSlice, SecretString};
 
 /// Such a key, still encrypted.
 pub(super) struct LegacyPem {
-    rsa: bool,
+    /// The kind of key, as its BEGIN line names it.
+    label: String,
     decrypt: Decrypt,
     iv: [u8; 16],
     body: Vec<u8>,
@@ -30,9 +30,8 @@ impl LegacyPem {
     /// What skep does not understand.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let label = text.lines().find_map(|line| line.trim().strip_circumfix("-----BEGIN ", "-----"));
-        let rsa = match label {
-            Some("RSA PRIVATE KEY") => true,
-            Some("EC PRIVATE KEY") => false,
+        let label = match label {
+            Some(label @ ("RSA PRIVATE KEY" | "EC PRIVATE KEY")) => label.to_owned(),
             other => return Err(format!("skep cannot read a `{}`", other.unwrap_or_default())),
         };
         let info =
@@ -51,16 +50,17 @@ impl LegacyPem {
             .collect();
         let body = Base64::decode_vec(&body).map_err(|_| "its body is not base64")?;
         let iv = bytes(iv).ok_or("its initial vector is not 16 bytes in hexadecimal")?;
-        Ok(Self { rsa, decrypt, iv, body })
+        Ok(Self { label, decrypt, iv, body })
     }
 
     /// The key. None if the passphrase is wrong.
     pub(super) fn open(&self, passphrase: &SecretString) -> Option<PrivateKey> {
         let key = derive(passphrase.expose_secret().as_bytes(), &self.iv[..8]);
         let der = SecretSlice::from((self.decrypt)(&self.body, key.expose_secret(), &self.iv)?);
-        let der = der.expose_secret();
+        let body = SecretString::from(Base64::encode_string(der.expose_secret()));
+        let pem = format!("-----BEGIN {0}-----\n{1}\n-----END {0}-----\n", self.label, body.expose_secret());
         // About one in 256 wrong passphrases gets this far.
-        if self.rsa { decode_pkcs8(wrapped(der).expose_secret(), None) } else { decode_pkcs8(der, None) }.ok()
+        decode_secret_key(SecretString::from(pem).expose_secret(), None).ok()
     }
 }
 
@@ -84,28 +84,6 @@ fn bytes(hexadecimal: &str) -> Option<[u8; 16]> {
     let digits = hexadecimal.trim();
     let is_whole = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     u128::from_str_radix(digits, 16).ok().filter(|_| is_whole).map(u128::to_be_bytes)
-}
-
-/// An RSA key of PKCS#1 in the envelope of PKCS#8 (RFC 5208, section 5).
-fn wrapped(pkcs1: &[u8]) -> SecretSlice<u8> {
-    const VERSION_0: [u8; 3] = [0x02, 0x01, 0x00];
-    // SEQUENCE { OBJECT IDENTIFIER rsaEncryption, NULL }
-    const RSA: [u8; 15] =
-        [0x30, 0x0d, 0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01, 0x05, 0x00];
-    let inner = [&VERSION_0[..], &RSA, &der(0x04, pkcs1)].concat();
-    SecretSlice::from(der(0x30, &inner))
-}
-
-/// One DER value. Keys are longer than 127 bytes and shorter than 64 KiB: two bytes of length fit.
-fn der(tag: u8, content: &[u8]) -> Vec<u8> {
-    let length = u16::try_from(content.len()).unwrap_or(u16::MAX).to_be_bytes();
-    let mut value = match length {
-        [0, short @ ..=0x7f] => vec![tag, short],
-        [0, long] => vec![tag, 0x81, long],
-        [high, low] => vec![tag, 0x82, high, low],
-    };
-    value.extend_from_slice(content);
-    value
 }
 
 #[cfg(test)]
@@ -145,14 +123,5 @@ mod tests {
             assert_eq!(LegacyPem::parse(&text).err().as_deref(), Some(expected), "{text}");
         }
         assert!(LegacyPem::parse(&pem("EC PRIVATE KEY", &format!("DEK-Info: AES-256-CBC,{iv}"))).is_ok());
-    }
-
-    #[test]
-    fn lengths_are_written_as_der_has_them() {
-        for (length, header) in
-            [(5, vec![4, 5]), (127, vec![4, 127]), (128, vec![4, 0x81, 128]), (256, vec![4, 0x82, 1, 0])]
-        {
-            assert_eq!(&der(4, &vec![7; length])[..header.len()], header);
-        }
     }
 }

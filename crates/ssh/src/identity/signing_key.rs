@@ -25,24 +25,16 @@ enum PrivateHalf {
     Rsa(Box<RsaKeyPair>),
 }
 
-/// A key that skep cannot sign with, but an agent can.
-#[derive(Debug)]
-pub(crate) struct AgentOnlyKey {
-    pub(crate) public: PublicKey,
-    /// The reason: `belongs to a security key`.
-    pub(crate) why: String,
-}
-
 impl SigningKey {
-    pub(crate) fn new(key: PrivateKey) -> Result<Self, Box<AgentOnlyKey>> {
+    /// Fails if only an agent can sign with the key. The error is the reason: `belongs to a security key`.
+    pub(crate) fn new(key: PrivateKey) -> Result<Self, String> {
         let public = key.public_key().clone();
         let private = match (key.key_data(), key.algorithm()) {
-            (KeypairData::Rsa(pair), _) => match rsa(pair) {
-                Some(pair) => PrivateHalf::Rsa(Box::new(pair)),
-                None => return Err(Box::new(AgentOnlyKey { why: unfit_rsa(pair), public })),
-            },
+            (KeypairData::Rsa(pair), _) => {
+                PrivateHalf::Rsa(Box::new(rsa(pair).ok_or_else(|| unfit_rsa(pair))?))
+            }
             (_, Algorithm::Ed25519 | Algorithm::Ecdsa { .. }) => PrivateHalf::Elliptic(Box::new(key)),
-            (_, other) => return Err(Box::new(AgentOnlyKey { why: unfit(&other), public })),
+            (_, other) => return Err(unfit(&other)),
         };
         Ok(Self { public, private })
     }
