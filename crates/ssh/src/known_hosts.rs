@@ -15,6 +15,7 @@ use nix::fcntl::{Flock, FlockArg};
 use russh::keys::{PublicKey, PublicKeyBase64};
 use thiserror::Error;
 
+pub(crate) use pattern::list_matches;
 use pattern::recorded_name;
 pub(crate) use records::{HostRecords, KnownLine, Verdict};
 

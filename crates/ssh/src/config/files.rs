@@ -16,6 +16,7 @@ use skep_inventory::model::Jump;
 use super::HostQuery;
 use super::settings::OptionValues;
 use super::surroundings::LocalUser;
+use crate::known_hosts::list_matches;
 
 /// The paths of an `ssh` that reads [`SYSTEM`](super::SYSTEM). An `ssh` elsewhere may have been built to read other
 /// files.
@@ -263,7 +264,7 @@ fn add(items: &[Item], host: &str, active: bool, found: &mut OptionValues) -> Re
     let mut here = active;
     for item in items {
         match item {
-            Item::Host(patterns) => here = active && matches(patterns, host),
+            Item::Host(patterns) => here = active && list_matches(patterns.iter().map(String::as_str), host),
             Item::Included(items) => add(items, host, here, found)?,
             Item::NeedsSsh if here => return Err(uncertain("a proxy")),
             Item::Option(name, value) if here && name == "identityfile" => found.add(name, value),
@@ -272,13 +273,6 @@ fn add(items: &[Item], host: &str, active: bool, found: &mut OptionValues) -> Re
         }
     }
     Ok(())
-}
-
-/// Whether a section applies to a host: some pattern matches, and no pattern after a `!` does.
-fn matches(patterns: &[String], host: &str) -> bool {
-    let of = |pattern: &str| glob_matches(pattern, host);
-    let not = patterns.iter().filter_map(|pattern| pattern.strip_prefix('!'));
-    patterns.iter().any(|pattern| of(pattern)) && !not.into_iter().any(of)
 }
 
 #[cfg(test)]

@@ -17,24 +17,12 @@ pub(super) fn recorded_name(host: &str, port: u16) -> String {
 
 /// Whether the hosts field `field` applies to `name`, which is in the form of [`recorded_name`].
 pub(super) fn field_matches(field: &str, name: &str) -> bool {
-    match field.strip_prefix("|1|") {
-        Some(hashed) => hash_matches(hashed, name),
-        None => list_matches(field, name),
-    }
-}
-
-/// `salt|hash`, both in base64. Always one name, never a list.
-fn hash_matches(hashed: &str, name: &str) -> bool {
-    let Some((salt, hash)) = hashed.split_once('|') else {
-        return false;
+    // `|1|salt|hash`, both in base64, is always one name and never a list.
+    let Some(rest) = field.strip_prefix("|1|") else {
+        return list_matches(field.to_ascii_lowercase().split(','), name);
     };
-    let (Ok(salt), Ok(hash)) = (Base64::decode_vec(salt), Base64::decode_vec(hash)) else {
-        return false;
-    };
-    let Ok(mac) = Hmac::<Sha1>::new_from_slice(&salt) else {
-        return false;
-    };
-    mac.chain_update(name).verify_slice(&hash).is_ok()
+    let salt = rest.split_once('|').and_then(|(salt, _)| Base64::decode_vec(salt).ok());
+    salt.is_some_and(|salt| hashed(name, &salt) == field)
 }
 
 /// The hosts field for `name`, hashed with `salt`.
@@ -44,18 +32,12 @@ pub(super) fn hashed(name: &str, salt: &[u8]) -> String {
     format!("|1|{}|{}", Base64::encode_string(salt), Base64::encode_string(&mac.finalize().into_bytes()))
 }
 
-/// A comma-separated list of patterns. If a negated pattern matches, the whole line does not apply.
-fn list_matches(list: &str, name: &str) -> bool {
-    let mut matched = false;
-    for pattern in list.split(',') {
-        let pattern = pattern.to_ascii_lowercase();
-        match pattern.strip_prefix('!') {
-            Some(excluded) if glob_matches(excluded, name) => return false,
-            Some(_) => {}
-            None => matched |= glob_matches(&pattern, name),
-        }
-    }
-    matched
+/// Whether some pattern matches a name, and no pattern after a `!` does. ssh's configuration has such lists too.
+pub(crate) fn list_matches<'p>(patterns: impl Iterator<Item = &'p str> + Clone, name: &str) -> bool {
+    let matches = |pattern| glob_matches(pattern, name);
+    let mut excluded = patterns.clone().filter_map(|pattern| pattern.strip_prefix('!'));
+    let mut included = patterns.filter(|pattern| !pattern.starts_with('!'));
+    included.any(matches) && !excluded.any(matches)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use russh::keys::{Algorithm, Certificate, PublicKey, parse_public_key_base64};
 
 use super::Names;
 use super::pattern::field_matches;
+use crate::host_key::fingerprint;
 
 /// What known_hosts files say about one host, in the order of the files.
 #[derive(Debug, Clone, Default)]
@@ -112,9 +113,7 @@ impl HostRecords {
 
     /// The recorded keys, as `ssh-keygen -l` prints them.
     pub(crate) fn fingerprints(&self) -> Vec<String> {
-        self.marked(None)
-            .map(|record| record.key.fingerprint(russh::keys::HashAlg::Sha256).to_string())
-            .collect()
+        self.marked(None).map(|record| fingerprint(&record.key)).collect()
     }
 
     /// Where `key` is revoked. It may be the key of a host or of an authority.
