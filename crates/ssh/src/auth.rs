@@ -188,11 +188,12 @@ impl<'a> Authentication<'a> {
                 Round::Refused => break,
             }
         }
-        if seen.sent_other_encoding() {
+        if seen.lock().sent_other_encoding {
             self.tried = vec![Attempt::of_unreadable_banner()];
         }
         let offered = self.allowed.iter().flat_map(|set| set.iter()).map(String::from).collect();
-        let (tried, server_said, cut) = (self.tried, seen.server_said(), seen.cut());
+        let (tried, server_said) = (self.tried, seen.server_said());
+        let cut = seen.lock().cut;
         Err(LoginEnd::Refused(ConnectFailure::AuthFailed { tried, offered, server_said, cut }))
     }
 
@@ -241,7 +242,7 @@ impl<'a> Authentication<'a> {
                     if let Some(typed) = password.clone().filter(|_| self.target.password.is_none()) {
                         self.identities.passwords.accept(self.target, typed);
                     }
-                    seen.set_password(password);
+                    seen.lock().password = password;
                     return Ok(Round::Done(index));
                 }
                 Tried::Partial(methods) => {

@@ -14,21 +14,24 @@ use super::quick_ack::Acknowledgement;
 
 /// What one connection has shown so far. Shared between the connection's task and the code that waits for it.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ConnectionState(Arc<Mutex<Inner>>);
+pub(super) struct ConnectionState(Arc<Mutex<Observations>>);
 
 #[derive(Debug, Default)]
-struct Inner {
-    host_key: Option<(PublicKey, Trust)>,
+pub(super) struct Observations {
+    pub(super) host_key: Option<(PublicKey, Trust)>,
     banner: Option<String>,
     farewell: Option<String>,
-    cut: bool,
-    sent_other_encoding: bool,
-    password: Option<secrecy::SecretString>,
+    /// Whether the connection broke off without a disconnect message from the server.
+    pub(super) cut: bool,
+    /// Whether the connection ended because the server sent text that is not UTF-8.
+    pub(super) sent_other_encoding: bool,
+    /// The password that the server has accepted.
+    pub(super) password: Option<secrecy::SecretString>,
     ports: Ports,
 }
 
 impl ConnectionState {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Observations> {
         locked(&self.0)
     }
 
@@ -38,20 +41,6 @@ impl ConnectionState {
             Some((key, Trust::New)) => Some(key.clone()),
             _ => None,
         }
-    }
-
-    /// The host's key.
-    pub(super) fn host_key(&self) -> Option<PublicKey> {
-        self.lock().host_key.as_ref().map(|(key, _)| key.clone())
-    }
-
-    /// The password that the server has accepted.
-    pub(super) fn password(&self) -> Option<secrecy::SecretString> {
-        self.lock().password.clone()
-    }
-
-    pub(super) fn set_password(&self, password: Option<secrecy::SecretString>) {
-        self.lock().password = password;
     }
 
     /// The server's banner and its last message, on one line.
@@ -69,16 +58,6 @@ impl ConnectionState {
     /// The ports on which the host listens for this side.
     pub(super) fn ports(&self) -> Ports {
         self.lock().ports.clone()
-    }
-
-    /// Whether the connection broke off without a disconnect message from the server.
-    pub(super) fn cut(&self) -> bool {
-        self.lock().cut
-    }
-
-    /// Whether the connection ended because the server sent text that is not UTF-8.
-    pub(super) fn sent_other_encoding(&self) -> bool {
-        self.lock().sent_other_encoding
     }
 }
 

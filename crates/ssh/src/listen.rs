@@ -5,13 +5,13 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
-use russh::client::{Handle, Msg};
+use russh::client::Msg;
 use russh::{Channel, ChannelMsg};
 use skep_agent::host::locked;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::mpsc;
 
-use super::handler::Watcher;
+use super::Session;
 
 const LOOPBACK: &str = "127.0.0.1";
 
@@ -25,23 +25,24 @@ const WAITING_PACKETS: usize = 64;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Ports(Arc<Mutex<BTreeMap<u32, mpsc::UnboundedSender<DuplexStream>>>>);
 
-impl Ports {
-    /// Lets the host listen on a free port of its loopback address. None if its sshd refuses.
-    pub(super) async fn open(
-        &self,
-        handle: &Handle<Watcher>,
-    ) -> Option<(u16, mpsc::UnboundedReceiver<DuplexStream>)> {
-        let port = handle.tcpip_forward(LOOPBACK, 0).await.ok()?;
+impl Session {
+    /// Lets the host listen on a free port of its loopback address. Returns the port and its connections, or None if sshd
+    /// refuses.
+    pub async fn listen(&self) -> Option<(u16, mpsc::UnboundedReceiver<DuplexStream>)> {
+        let port = self.handle.tcpip_forward(LOOPBACK, 0).await.ok()?;
         let (sender, connections) = mpsc::unbounded_channel();
-        locked(&self.0).insert(port, sender);
+        locked(&self.seen.ports().0).insert(port, sender);
         Some((port.try_into().ok()?, connections))
     }
 
-    pub(super) async fn close(&self, handle: &Handle<Watcher>, port: u16) {
-        locked(&self.0).remove(&port.into());
-        let _ = handle.cancel_tcpip_forward(LOOPBACK, port.into()).await;
+    /// Frees a port of [`listen`](Self::listen).
+    pub async fn stop_listening(&self, port: u16) {
+        locked(&self.seen.ports().0).remove(&port.into());
+        let _ = self.handle.cancel_tcpip_forward(LOOPBACK, port.into()).await;
     }
+}
 
+impl Ports {
     /// Who takes a connection to `port` from the address `origin`. With `GatewayPorts yes`, sshd listens on all
     /// addresses, whatever it was asked for. So connections of other machines are refused here.
     pub(super) fn receiver(&self, port: u32, origin: &str) -> Option<mpsc::UnboundedSender<DuplexStream>> {

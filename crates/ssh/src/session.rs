@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use russh::client::{Handle, Msg};
 use russh::{Channel, ChannelStream, Disconnect};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
-use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::auth::{Admission, PasswordStanding};
@@ -28,7 +27,7 @@ const FREE_CHANNEL: Duration = Duration::from_secs(30);
 /// Dropping it ends the connection once the last of its commands has ended or been dropped.
 pub struct Session {
     pub(super) handle: Handle<Watcher>,
-    seen: ConnectionState,
+    pub(super) seen: ConnectionState,
     admission: Admission,
     /// Whether the server has ever opened a channel.
     opens_channels: AtomicBool,
@@ -63,21 +62,19 @@ impl Session {
     /// The host's key, if it is trusted but not recorded yet. In the format of the host's `.pub` file, without the
     /// comment.
     pub fn unpinned(&self) -> Option<String> {
-        let mut key = self.seen.new_host_key()?;
-        key.set_comment("");
-        key.to_openssh().ok()
+        self.seen.new_host_key().and_then(|_| self.host_key())
     }
 
     /// The host's key, in the format of [`unpinned`](Self::unpinned).
     pub fn host_key(&self) -> Option<String> {
-        let mut key = self.seen.host_key()?;
+        let (mut key, _) = self.seen.lock().host_key.clone()?;
         key.set_comment("");
         key.to_openssh().ok()
     }
 
     /// The password that opened this session. None if a key did.
     pub fn password(&self) -> Option<secrecy::SecretString> {
-        self.seen.password()
+        self.seen.lock().password.clone()
     }
 
     /// Records the host's key, if [`Target::pin_later`] delayed that.
@@ -170,16 +167,6 @@ impl Session {
         // The origin that the server writes to its log. Nothing connects to it.
         let channel = self.handle.channel_open_direct_tcpip(host, u32::from(port), "127.0.0.1", 0).await?;
         Ok(channel.into_stream())
-    }
-
-    /// Lets the host listen on its loopback address. Returns the port and its connections, or None if sshd refuses.
-    pub async fn listen(&self) -> Option<(u16, UnboundedReceiver<DuplexStream>)> {
-        self.seen.ports().open(&self.handle).await
-    }
-
-    /// Frees a port of [`listen`](Self::listen).
-    pub async fn stop_listening(&self, port: u16) {
-        self.seen.ports().close(&self.handle, port).await;
     }
 
     /// Ends the connection and all commands that still run over it.
