@@ -129,10 +129,8 @@ fn stdout(
 /// How a remote command ended.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ExitStatus {
-    /// Its exit code, if it ended by itself.
+    /// Its exit code. None if a signal has ended it.
     pub code: Option<u32>,
-    /// The signal that ended it, without `SIG`: `TERM`, `KILL` …
-    pub signal: Option<String>,
 }
 
 impl ExitStatus {
@@ -261,8 +259,8 @@ mod tests {
 
     #[test]
     fn only_the_exit_code_0_is_a_success() {
-        let code = |code| ExitStatus { code: Some(code), signal: None };
-        let signal = ExitStatus { code: None, signal: Some("TERM".into()) };
+        let code = |code| ExitStatus { code: Some(code) };
+        let signal = ExitStatus { code: None };
         assert!(code(0).success());
         assert!(!code(1).success() && !signal.success());
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use russh::client::Msg;
-use russh::{Channel, ChannelMsg, ChannelReadHalf, ChannelWriteHalf, Sig};
+use russh::{Channel, ChannelMsg, ChannelReadHalf, ChannelWriteHalf};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::bytes::Bytes;
 
@@ -86,12 +86,8 @@ impl Pump {
             ChannelMsg::Data { data } => self.take_output(data),
             ChannelMsg::ExtendedData { data, ext: STDERR } => self.stderr.push(&data),
             ChannelMsg::Eof => self.stdout = None,
-            ChannelMsg::ExitStatus { exit_status } => {
-                self.end(Ok(ExitStatus { code: Some(exit_status), signal: None }))
-            }
-            ChannelMsg::ExitSignal { signal_name, .. } => {
-                self.end(Ok(ExitStatus { code: None, signal: Some(signal(signal_name)) }))
-            }
+            ChannelMsg::ExitStatus { exit_status } => self.end(Ok(ExitStatus { code: Some(exit_status) })),
+            ChannelMsg::ExitSignal { .. } => self.end(Ok(ExitStatus { code: None })),
             ChannelMsg::Failure => self.end(Err(ExecError::Refused("the request to run it failed".into()))),
             _ => {}
         }
@@ -145,12 +141,5 @@ impl Pump {
         drop(self.read);
         let _ = self.write.close().await;
         self.ending.unwrap_or(Err(ExecError::NoStatus(None)))
-    }
-}
-
-fn signal(signal: Sig) -> String {
-    match signal {
-        Sig::Custom(name) => name,
-        known => format!("{known:?}"),
     }
 }

@@ -291,7 +291,7 @@ async fn a_command_has_input_output_errors_and_a_code() {
     let Some(server) = Sshd::start() else { return };
     let session = session(&server).await;
     let output = session.run("cat; echo warned >&2; exit 7", b"line\n").await.unwrap();
-    assert_eq!(output.status, ExitStatus { code: Some(7), signal: None });
+    assert_eq!(output.status, ExitStatus { code: Some(7) });
     assert_eq!(output.stdout, b"line\n");
     assert_eq!(output.stderr, "warned\n");
     assert!(session.run("true", b"").await.unwrap().status.success());
@@ -301,7 +301,7 @@ async fn a_command_has_input_output_errors_and_a_code() {
 async fn a_signal_is_told() {
     let Some(server) = Sshd::start() else { return };
     let output = session(&server).await.run("kill -TERM $$", b"").await.unwrap();
-    assert_eq!(output.status, ExitStatus { code: None, signal: Some("TERM".into()) });
+    assert_eq!(output.status, ExitStatus { code: None });
 }
 
 #[tokio::test]
