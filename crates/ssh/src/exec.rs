@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 use futures_util::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use russh::Channel;
 use russh::client::Msg;
-use tokio::io::AsyncWrite;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio_util::bytes::Bytes;
@@ -201,6 +201,17 @@ struct Kept {
 }
 
 impl Tail {
+    /// Adds all that a program writes, in a task that ends with the stream. The program would block if nobody read it.
+    pub fn follow(&self, mut stream: impl AsyncRead + Send + Unpin + 'static) -> JoinHandle<()> {
+        let tail = self.clone();
+        tokio::spawn(async move {
+            let mut piece = [0; 1024];
+            while let Ok(length @ 1..) = stream.read(&mut piece).await {
+                tail.push(&piece[..length]);
+            }
+        })
+    }
+
     /// Adds output, and drops the oldest.
     pub fn push(&self, data: &[u8]) {
         self.0.send_modify(|kept| {

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use russh::client::Msg;
 use russh::{ChannelOpenFailure, ChannelStream};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
-use tokio::process::{ChildStderr, Command};
+use tokio::process::Command;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::io::InspectReader;
 
@@ -128,7 +128,9 @@ fn spawn(command: &str) -> io::Result<Opened> {
     let mut child = process.spawn()?;
     let streams = child.stdout.take().zip(child.stdin.take()).zip(child.stderr.take());
     let ((stdout, stdin), stderr) = streams.ok_or_else(|| io::Error::other("no streams"))?;
-    Ok((holding(tokio::io::join(stdout, stdin), child), Some(CommandStderr::read(stderr))))
+    let tail = Tail::default();
+    let reader = tail.follow(stderr);
+    Ok((holding(tokio::io::join(stdout, stdin), child), Some(CommandStderr { tail, reader })))
 }
 
 /// What a command writes to its standard error.
@@ -138,19 +140,6 @@ pub(super) struct CommandStderr {
 }
 
 impl CommandStderr {
-    fn read(mut stderr: ChildStderr) -> Self {
-        let tail = Tail::default();
-        let received = tail.clone();
-        // Reads as long as the command runs. Otherwise the command would block when its output is not read.
-        let reader = tokio::spawn(async move {
-            let mut buffer = [0; 1024];
-            while let Ok(length @ 1..) = stderr.read(&mut buffer).await {
-                received.push(&buffer[..length]);
-            }
-        });
-        Self { tail, reader }
-    }
-
     /// The last line. Waits until the command has ended, but not longer than `STDERR_TIMEOUT`.
     pub(super) async fn last(self) -> Option<String> {
         let _ = timeout(STDERR_TIMEOUT, self.reader).await;

@@ -11,8 +11,8 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use nix::unistd::{User, geteuid};
 use skep_ssh::{ExecError, Tail};
-use tokio::io::{AsyncReadExt, BufReader};
-use tokio::process::{Child, ChildStderr, Command};
+use tokio::io::BufReader;
+use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -75,7 +75,7 @@ impl Local {
         let (output, errors) =
             child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
         let stderr = Tail::default();
-        let reader = tokio::spawn(keep(errors, stderr.clone()));
+        let reader = stderr.follow(errors);
         Ok(Channel {
             input: Box::new(tokio::net::UnixStream::from_std(input)?),
             output: BufReader::new(Box::new(output)),
@@ -99,13 +99,6 @@ impl Remote for Local {
             Some(Listening { port, connections: Box::pin(futures_util::stream::poll_fn(accept)) })
         }
         .boxed()
-    }
-}
-
-async fn keep(mut errors: ChildStderr, tail: Tail) {
-    let mut piece = [0; 1024];
-    while let Ok(length @ 1..) = errors.read(&mut piece).await {
-        tail.push(&piece[..length]);
     }
 }
 
@@ -136,7 +129,7 @@ impl Exit for Running {
 #[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
-    use tokio::io::AsyncWriteExt;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
 
