@@ -45,11 +45,11 @@ mod volumes;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use skep_agent::host::Fault;
+use skep_agent::host::{Fault, locked};
 use skep_agent::resource::{Change, Progress, Receipt};
 use skep_docker::SwarmSnapshot;
 use skep_event::{Event, Sink};
@@ -361,8 +361,4 @@ impl Executor<'_> {
 /// A duration in whole milliseconds.
 pub fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

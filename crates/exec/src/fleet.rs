@@ -34,8 +34,7 @@ mod tunnel;
 
 pub use agents::{Agents, Build};
 pub use connect::silence::{SILENCE, is_silent};
-pub use connect::{Missed, connect_all, connect_members};
-pub use connect::{NoSession, Options, connect_each, log_in};
+pub use connect::{Missed, NoSession, Options, connect_all, connect_each, log_in};
 pub use denied::{DenialReason, Denied};
 pub use elevation::Elevation;
 pub use failure::{Bootstrap, SessionError};

@@ -33,13 +33,14 @@ use super::first_login::password::ARMBIAN;
 use super::first_login::{
     FirstLoginRun, KnownPasswords, is_interrupted, is_left_halfway, outlast, replace, settle,
 };
-use super::fresh::{image_of, password_login};
+use super::fresh::{FirstContact, image_of};
 use super::password::{Keyring, Passwords};
 use super::place::PLACES;
 use super::reconnect::{LogIn, Refusal};
 use super::remote::Remote;
 use super::secrets::Secrets;
 use super::session::{HostSession, Privilege};
+use crate::apply::millis;
 
 /// How long the SSH server of a host may take to restart during the first boot.
 const RESTART: Duration = Duration::from_secs(10);
@@ -102,21 +103,11 @@ pub async fn connect_all<'n, T, W: Future<Output = T>>(
     sink: Sink,
     work: impl Fn(&'n Node, Result<HostSession, Missed>) -> W,
 ) -> Result<Vec<T>, std::io::Error> {
-    connect_members(nodes, options, sink, |_| false, work).await
+    connect_unless_silent(nodes, options, sink, |_| None, work).await
 }
 
-/// Same as [`connect_all`], but soon gives up a silent host that the swarm has as down. `work` may find out which those are.
-pub async fn connect_members<'n, T, W: Future<Output = T>>(
-    nodes: &'n [Node],
-    options: &Options,
-    sink: Sink,
-    is_down: impl Fn(&NodeName) -> bool,
-    work: impl Fn(&'n Node, Result<HostSession, Missed>) -> W,
-) -> Result<Vec<T>, std::io::Error> {
-    connect_unless_silent(nodes, options, sink, |node| is_down(node).then_some(silence::SILENCE), work).await
-}
-
-/// The same with a time for each node that is known to be off. Its address has to react in that time.
+/// Same as [`connect_all`], but gives up a node that is known to be off if its address does not react within its `limit`.
+/// `work` may find out which nodes those are.
 pub async fn connect_unless_silent<'n, T, W: Future<Output = T>>(
     nodes: &'n [Node],
     options: &Options,
@@ -294,7 +285,7 @@ impl Connector<'_> {
             Some(_) => outlast(session, &target, ssh, &opener, &[]).await?,
             None => session,
         };
-        let (login, host_key) = (password_login(&session, &target.user), session.host_key());
+        let first_contact = FirstContact::of(&session, &target.user);
         let opened = match opener.open(Box::new(session), &target.user).await {
             Ok(opened) => opened,
             Err(error) => {
@@ -308,19 +299,18 @@ impl Connector<'_> {
             let replaced = self.replace_image_password(first, &opened, &target.user).await;
             // If a key already opened the host, a failure here does not end the session.
             match replaced {
-                Err(fault) if has_key => opened.set_password_fault(fault),
+                Err(fault) if has_key => _ = opened.shared.password_fault.set(fault),
                 done => done?,
             }
         }
         self.report_connected(begun);
-        opened.note_login(login, host_key);
+        let _ = opened.shared.first_contact.set(first_contact);
         let _ = opened.shared.target.set(target.clone());
         Ok(opened.reopened_by(log_in_again(target, ssh)))
     }
 
     fn report_connected(&self, begun: Instant) {
-        let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
-        (self.sink)(Event::Connected { node: self.node.name.clone(), ms });
+        (self.sink)(Event::Connected { node: self.node.name.clone(), ms: millis(begun.elapsed()) });
     }
 
     /// Logs in to a host that may be freshly flashed. Its key is only recorded once the host has the one that it keeps.

@@ -195,7 +195,7 @@ impl FirstLoginRun<'_> {
         let target = if renewed { self.by_password(left, left) } else { target };
         let by_image_password = by_image_password || renewed;
         if session.password_standing() != PasswordStanding::Expired {
-            match command::run(&session, "`true`", "true", b"").await {
+            match command::run(&session, "`true`", "true").await {
                 Ok(_) => return Ok(LoggedIn { session, target, by_image_password }),
                 // A server without PAM only says this now.
                 Err(ExecError::PasswordExpired) => {}
@@ -212,7 +212,7 @@ impl FirstLoginRun<'_> {
             true => self.not_changed(&change),
             false => error.fault(),
         })?;
-        match command::run(&session, "`true`", "true", b"").await {
+        match command::run(&session, "`true`", "true").await {
             Ok(_) => Ok(LoggedIn { session, target, by_image_password: true }),
             Err(ExecError::PasswordExpired) => Err(self.not_changed(&change)),
             Err(error) => Err(self.fault(error)),
@@ -225,7 +225,7 @@ impl FirstLoginRun<'_> {
         if user == "root" {
             return Ok(());
         }
-        let may = command::run(session, "sudo", "sudo -n true", b"").await;
+        let may = command::run(session, "sudo", "sudo -n true").await;
         if may.map_err(|error| self.fault(error))?.status.success() {
             return Ok(());
         }

@@ -27,9 +27,11 @@ pub(super) fn image_of(user: &str, password: &SecretString) -> PasswordLogin {
     }
 }
 
-/// None if a key opened the session.
-pub(super) fn password_login(session: &skep_ssh::Session, user: &str) -> Option<PasswordLogin> {
-    session.password().map(|password| image_of(user, &password))
+impl FirstContact {
+    pub(super) fn of(session: &skep_ssh::Session, user: &str) -> Self {
+        let password_login = session.password().map(|password| image_of(user, &password));
+        Self { password_login, host_key: session.host_key() }
+    }
 }
 
 /// How skep would log in to a node, without its secrets. None if ssh's configuration has an error.
@@ -38,10 +40,6 @@ pub async fn target(node: &Node) -> Option<Target> {
 }
 
 impl HostSession {
-    pub(super) fn note_login(&self, password_login: Option<PasswordLogin>, host_key: Option<String>) {
-        let _ = self.shared.first_contact.set(FirstContact { password_login, host_key });
-    }
-
     /// None if no password was needed.
     pub fn password_login(&self) -> Option<PasswordLogin> {
         self.shared.first_contact.get()?.password_login

@@ -16,6 +16,7 @@ use super::link::Link;
 use super::remote::Remote;
 use super::run_lock::{busy, superseded};
 use super::session::HostSession;
+use crate::apply::millis;
 
 /// Pauses between tries. The first is short, since most interruptions are. Later ones double up to the longest.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -45,13 +46,6 @@ pub struct Keep {
     pub patience: Duration,
     /// Called for each loss, try and return.
     pub sink: Sink,
-}
-
-/// [`Keep`] for any session.
-struct Keeper {
-    owner: Option<LockOwner>,
-    patience: Duration,
-    sink: Sink,
 }
 
 /// The state of a session's connection.
@@ -93,18 +87,18 @@ impl HostSession {
 
     /// From now on, restores a lost connection together with its run lock. Only for a session that holds the run lock.
     pub fn keep(&self, Keep { owner, patience, sink }: Keep) {
-        self.keep_with(Keeper { owner: Some(owner), patience, sink });
+        self.keep_with(Some(owner), patience, sink);
     }
 
     /// The same for a session without a run lock.
     pub fn keep_unlocked(&self, patience: Duration, sink: Sink) {
-        self.keep_with(Keeper { owner: None, patience, sink });
+        self.keep_with(None, patience, sink);
     }
 
-    fn keep_with(&self, keep: Keeper) {
+    fn keep_with(&self, owner: Option<LockOwner>, patience: Duration, sink: Sink) {
         // The task's own handle has no keeper, so the task does not keep itself alive.
         let session = Self::of(Arc::clone(&self.shared));
-        let kept = tokio::spawn(keep_up(session, keep));
+        let kept = tokio::spawn(keep_up(session, owner, patience, sink));
         if let Some(before) = locked(&self.keeper).replace(kept) {
             before.abort();
         }
@@ -197,18 +191,17 @@ impl HostSession {
 /// Identifies one of the connections that a session has had.
 pub struct Mark(Arc<Link>);
 
-async fn keep_up(session: HostSession, keep: Keeper) {
+async fn keep_up(session: HostSession, owner: Option<LockOwner>, patience: Duration, sink: Sink) {
     let shared = &session.shared;
-    let tell = |cause: String| (keep.sink)(Event::Retrying { node: shared.node.clone(), cause });
+    let tell = |cause: String| sink(Event::Retrying { node: shared.node.clone(), cause });
     loop {
         let cause = shared.link().ended().await;
         let lost = Instant::now();
         shared.standing.send_replace(LinkState::Away);
         tell(cause);
-        match reconnect(&session, &keep, &tell).await {
+        match reconnect(&session, owner.as_ref(), patience, &tell).await {
             Ok(()) => {
-                let ms = u64::try_from(lost.elapsed().as_millis()).unwrap_or(u64::MAX);
-                (keep.sink)(Event::Connected { node: shared.node.clone(), ms });
+                sink(Event::Connected { node: shared.node.clone(), ms: millis(lost.elapsed()) });
                 shared.standing.send_replace(LinkState::Up);
             }
             Err(fault) => {
@@ -222,15 +215,16 @@ async fn keep_up(session: HostSession, keep: Keeper) {
 /// Tries until there is a connection under the run lock again.
 async fn reconnect(
     session: &HostSession,
-    keep: &Keeper,
+    owner: Option<&LockOwner>,
+    patience: Duration,
     tell: &(dyn Fn(String) + Sync),
 ) -> Result<(), Fault> {
-    let mut deadline = Instant::now() + keep.patience;
+    let mut deadline = Instant::now() + patience;
     let mut pause = FIRST_PAUSE;
     loop {
         let refusal = match session.connect().await {
             Ok(()) => {
-                let Some(owner) = &keep.owner else { return Ok(()) };
+                let Some(owner) = owner else { return Ok(()) };
                 // If the agent is still finishing its step, this waits as long as the step takes.
                 match session.take_lock(owner, Claim::Again, tell).await {
                     Ok(_) => return Ok(()),
@@ -241,7 +235,7 @@ async fn reconnect(
                         return Err(superseded(session.node(), &other));
                     }
                     Err(error) => {
-                        deadline = Instant::now() + keep.patience;
+                        deadline = Instant::now() + patience;
                         Refusal { passing: matches!(error, SessionError::Gone { .. }), fault: error.into() }
                     }
                 }
@@ -252,7 +246,7 @@ async fn reconnect(
             return Err(refusal.fault);
         }
         if Instant::now() + pause > deadline {
-            return Err(not_back(refusal.fault, keep.patience));
+            return Err(not_back(refusal.fault, patience));
         }
         tell(refusal.fault.cause);
         sleep(pause).await;

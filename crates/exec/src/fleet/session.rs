@@ -82,7 +82,7 @@ pub(super) struct SessionState {
     pub(super) standing: watch::Sender<LinkState>,
     next_step: AtomicU64,
     /// Why the image's password could not be replaced.
-    password_fault: OnceLock<Fault>,
+    pub(super) password_fault: OnceLock<Fault>,
     /// How skep first logged in.
     pub(super) first_contact: OnceLock<FirstContact>,
 }
@@ -133,11 +133,6 @@ impl HostSession {
     /// Why the image's password could not be replaced. None if there was no problem.
     pub fn password_fault(&self) -> Option<&Fault> {
         self.shared.password_fault.get()
-    }
-
-    /// Notes that the image's password could not be replaced.
-    pub(super) fn set_password_fault(&self, fault: Fault) {
-        let _ = self.shared.password_fault.set(fault);
     }
 
     /// A number for a step. Each call returns a new one.

@@ -26,7 +26,7 @@ impl HostSession {
     /// `most` bytes.
     pub async fn output_of(&self, script: &str, most: u64) -> Result<Vec<u8>, Fault> {
         let mut printed = Vec::new();
-        self.copy_output(script, most, &mut printed).await.map(|()| printed)
+        self.success(self.run_script(script, most, &mut printed).await?).map(|()| printed)
     }
 
     /// Runs another agent with these plain words, and returns what it prints after its greeting.
@@ -108,17 +108,7 @@ impl HostSession {
         })
     }
 
-    /// Like [`Self::output_of`], for output that may not fit into memory.
-    pub(crate) async fn copy_output(
-        &self,
-        script: &str,
-        most: u64,
-        to: &mut (impl AsyncWrite + Unpin),
-    ) -> Result<(), Fault> {
-        self.success(self.run_script(script, most, to).await?)
-    }
-
-    /// The same for a caller that reads the errors of the script itself.
+    /// Like [`Self::output_of`], for output that may not fit into memory. The caller judges how the script has ended.
     pub(crate) async fn run_script(
         &self,
         script: &str,
@@ -173,7 +163,8 @@ impl HostSession {
         exit.wait().await.map_err(|error| Fault::new(self.node(), error))
     }
 
-    fn success(&self, status: Status) -> Result<(), Fault> {
+    /// Fails unless a command has ended with 0.
+    pub(crate) fn success(&self, status: Status) -> Result<(), Fault> {
         let cause = match status.code {
             Some(0) => return Ok(()),
             Some(code) => &format!("ended with exit code {code}: {}", status.stderr.trim()),

@@ -35,14 +35,14 @@ impl Compose<'_> {
             if range.follow { "while_connected" } else { "docker_compose" }
         ));
         let (mut writer, reader) = tokio::io::duplex(64 << 10);
-        let copy = async move { self.session.copy_output(&script, u64::MAX, &mut writer).await };
+        let copy = async move { self.session.run_script(&script, u64::MAX, &mut writer).await };
         let read = async {
             let mut lines = BufReader::new(reader).split(b'\n');
             while let Ok(Some(line)) = lines.next_segment().await {
                 ContainerLine::read(&String::from_utf8_lossy(&line)).into_iter().for_each(&mut each);
             }
         };
-        tokio::join!(copy, read).0
+        self.session.success(tokio::join!(copy, read).0?)
     }
 }
 

@@ -9,18 +9,13 @@ use tokio::time::timeout;
 pub(super) const LIMIT: Duration = Duration::from_secs(120);
 
 /// Runs a command to its end. `what` names it in messages.
-pub(super) async fn run(
-    session: &Session,
-    what: &str,
-    command: &str,
-    input: &[u8],
-) -> Result<Output, ExecError> {
-    within(LIMIT, what, session.run(command, input)).await
+pub(super) async fn run(session: &Session, what: &str, command: &str) -> Result<Output, ExecError> {
+    within(LIMIT, what, session.run(command, b"")).await
 }
 
 /// Whether the host no longer runs commands over this connection, for example because it shuts down.
 pub(super) async fn is_lost(session: &Session) -> bool {
-    let output = run(session, "`true`", "true", b"").await;
+    let output = run(session, "`true`", "true").await;
     !output.is_ok_and(|output| output.status.code.is_some())
 }
 

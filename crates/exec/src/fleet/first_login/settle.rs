@@ -83,7 +83,7 @@ fn is_running(unit: &str, stages: bool) -> bool {
 }
 
 async fn look(session: &Session) -> Result<Option<FirstBoot>, ExecError> {
-    let output = command::run(session, "the check of its first boot", LOOK, b"").await?;
+    let output = command::run(session, "the check of its first boot", LOOK).await?;
     Ok(FirstBoot::read(&String::from_utf8_lossy(&output.stdout)))
 }
 
@@ -167,7 +167,7 @@ pub(super) async fn connect(target: &Target, ssh: &skep_ssh::Options) -> Result<
 /// Whether a first login has begun in this boot, and has not ended.
 pub(in crate::fleet) async fn is_interrupted(session: &Session) -> bool {
     let test = format!("test -e {BEGUN}");
-    command::run(session, "the check of its first login", &test, b"")
+    command::run(session, "the check of its first login", &test)
         .await
         .is_ok_and(|output| output.status.success())
 }

@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// command notices a lost connection.
 pub(super) async fn keep_presets(session: &Session) -> Result<(), String> {
     let copy = format!("[ $(id -u) != 0 ] || install -D -m 600 {MARKER} {KEPT_PRESETS} || [ ! -e {MARKER} ]");
-    match command::run(session, "the copy of the presets", &copy, b"").await {
+    match command::run(session, "the copy of the presets", &copy).await {
         Ok(output) if output.status.code.is_some_and(|code| code != 0) => {
             Err(format!("cannot copy Armbian's presets to {KEPT_PRESETS}"))
         }
