@@ -1,8 +1,7 @@
 //! Sends requests to an engine, and returns its answers as JSON.
 
-use std::future::Future;
-use std::io;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use futures_util::{FutureExt, TryFutureExt};
 use http_body_util::{BodyExt, Full};
@@ -24,11 +23,18 @@ use super::{Error, TimeLimits};
 const LOGIN: &str = "X-Registry-Auth";
 
 /// An engine that answers in JSON. Requests name no API version, so each engine uses its newest one.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Api {
     pub(super) relay: Arc<Relay>,
     pub(super) limits: TimeLimits,
     pub(super) ahead: Arc<Answers>,
+}
+
+/// A request may have a secret.
+impl fmt::Debug for Api {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Api").finish_non_exhaustive()
+    }
 }
 
 impl Api {

@@ -2,7 +2,6 @@
 //!
 //! hyper sends a request only after the last answer, so this writes them itself.
 
-use std::fmt;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -31,13 +30,6 @@ pub(super) struct Answer {
 /// The answers that no caller has taken yet.
 #[derive(Default)]
 pub(super) struct Answers(Mutex<Vec<(Request, Answer)>>);
-
-/// A request may have a secret.
-impl fmt::Debug for Answers {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Answers").finish_non_exhaustive()
-    }
-}
 
 impl Answers {
     /// Each one is given once, so that a poll sees changes.

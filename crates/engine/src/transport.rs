@@ -36,12 +36,6 @@ pub(super) struct Relay {
     pub(super) pipelines_snapshots: AtomicBool,
 }
 
-impl std::fmt::Debug for Relay {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Relay").finish_non_exhaustive()
-    }
-}
-
 impl Relay {
     pub(super) fn new(dial: Dial) -> Self {
         Self { dial, open: Mutex::default(), pipeline: Mutex::default(), pipelines_snapshots: false.into() }

@@ -96,9 +96,3 @@ impl Downloads {
         self.0.bundle.is_some()
     }
 }
-
-impl std::fmt::Debug for Downloads {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Downloads").field("mode", &self.0.mode).finish_non_exhaustive()
-    }
-}

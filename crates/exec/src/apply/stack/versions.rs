@@ -39,13 +39,6 @@ impl Contents {
     }
 }
 
-/// Shows names only, never the content.
-impl std::fmt::Debug for Contents {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_set().entries(self.0.keys()).finish()
-    }
-}
-
 /// Finds the versions of a stack's configs and secrets that have the content of its files. Prepares those that are
 /// missing.
 ///
