@@ -147,6 +147,11 @@ impl Error {
         passing.iter().any(|part| self.says(part))
     }
 
+    /// Whether somebody else has made or changed the same object first.
+    pub fn is_overtaken(&self) -> bool {
+        matches!(self, Self::Refused { status: 409, .. }) || self.says("out of sequence")
+    }
+
     /// Whether a later look may succeed.
     pub(super) fn may_pass(&self) -> bool {
         self.is_relay() || self.is_unsettled()

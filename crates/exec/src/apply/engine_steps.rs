@@ -6,6 +6,7 @@ use skep_inventory::model::NodeName;
 
 use super::Executor;
 use super::recover::TRIES;
+use super::stack::Manager;
 use super::swarm::Attempt;
 
 impl Executor<'_> {
@@ -42,6 +43,16 @@ impl Executor<'_> {
             self.resumed(session, "connected again; checking how far the step got");
             self.swarm.await_engine(node).await;
         }
+    }
+
+    /// Like [`Self::through`], with any manager.
+    pub(super) async fn on_manager<T>(
+        &self,
+        node: &NodeName,
+        act: impl AsyncFn(&Manager) -> Result<T, StepError>,
+    ) -> Result<T, Fault> {
+        let attempt = async |again| act(&self.stack_manager(node, again).await?).await;
+        Box::pin(self.through(node, attempt)).await
     }
 
     /// Like [`Self::through`], with the node's own engine.

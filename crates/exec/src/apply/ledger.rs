@@ -42,8 +42,7 @@ pub async fn change<T>(api: &Api, change: impl Fn(&mut Ledger) -> T) -> Result<T
         let spec = request::config_of_labels(CONFIG, &json!({ LABEL: label(&ledger) }));
         let path = Config::write_path(config.as_ref());
         match api.post(DOING, &path, &spec, None).await {
-            Err(Error::Refused { status, message, .. })
-                if (status == 409 || message.contains("out of sequence")) && tries.next().is_some() => {}
+            Err(error) if error.is_overtaken() && tries.next().is_some() => {}
             written => return written.map(|_| result),
         }
     }

@@ -129,8 +129,7 @@ impl Executor<'_> {
     /// No node is drained without a comparison, also if the swarm could not be read before the plan.
     pub(super) async fn note_services(&self, node: &NodeName) -> Result<(), Fault> {
         if self.baseline.promises.get().is_none() {
-            let read = async |again| Ok(self.stack_manager(node, again).await?.task_snapshot().await?);
-            let swarm = Box::pin(self.through(node, read)).await?;
+            let swarm = self.on_manager(node, async |manager| Ok(manager.task_snapshot().await?)).await?;
             let _ = self.baseline.promises.set(Expectations::default().promises(&swarm));
         }
         Ok(())
@@ -255,7 +254,6 @@ impl Executor<'_> {
     }
 
     pub(super) async fn members(&self, node: &NodeName) -> Result<Vec<Member>, Fault> {
-        let read = async |again| Ok(self.stack_manager(node, again).await?.api().members().await?);
-        self.through(node, read).await
+        self.on_manager(node, async |manager| Ok(manager.api().members().await?)).await
     }
 }

@@ -35,14 +35,9 @@ impl Executor<'_> {
     }
 
     pub(super) async fn pin(&self, node: &NodeName, service: &str, volumes: &[String]) -> Result<(), Fault> {
-        let pin = async |again| {
-            Ok(self
-                .stack_manager(node, again)
-                .await?
-                .pin(service, |spec| _ = pins::add(spec, volumes))
-                .await?)
-        };
-        Box::pin(self.through(node, pin)).await?;
+        let pin =
+            async |manager: &Manager| Ok(manager.pin(service, |spec| _ = pins::add(spec, volumes)).await?);
+        self.on_manager(node, pin).await?;
         // The swarm must see that the tasks fit their pin before the next step changes a label. It gives no sign of that.
         sleep(Duration::from_secs(1)).await;
         Ok(())
@@ -50,8 +45,7 @@ impl Executor<'_> {
 
     /// Returns when no task with another image waits for the data.
     pub(super) async fn set_image(&self, node: &NodeName, service: &str, image: &str) -> Result<(), Fault> {
-        let set = async |again| {
-            let manager = self.stack_manager(node, again).await?;
+        let set = async |manager: &Manager| {
             manager.change_spec(service, |running| before_update::with_earlier_image(running, image)).await?;
             let mut wait =
                 Wait::new(format!("{service} to give up its newer image"), Duration::from_secs(90));
@@ -65,18 +59,17 @@ impl Executor<'_> {
             }
             Ok(())
         };
-        Box::pin(self.through(node, set)).await
+        self.on_manager(node, set).await
     }
 
     pub(super) async fn await_services(&self, node: &NodeName, services: &[String]) -> Result<(), Fault> {
-        let wait = async |again| {
-            let manager = self.stack_manager(node, again).await?;
+        let wait = async |manager: &Manager| {
             for service in services {
-                self.await_service(&manager, node, service).await?;
+                self.await_service(manager, node, service).await?;
             }
             Ok(())
         };
-        Box::pin(self.through(node, wait)).await
+        self.on_manager(node, wait).await
     }
 
     async fn await_service(

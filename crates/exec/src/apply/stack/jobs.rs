@@ -126,14 +126,7 @@ impl Manager {
 }
 
 pub(super) fn unless_overtaken(done: Result<(), Error>) -> Result<(), Error> {
-    match done {
-        Err(Error::Refused { status, message, .. })
-            if status == 409 || message.contains("out of sequence") =>
-        {
-            Ok(())
-        }
-        done => done,
-    }
+    if done.as_ref().is_err_and(Error::is_overtaken) { Ok(()) } else { done }
 }
 
 fn find<'s>(service: &Service, swarm: &'s SwarmSnapshot) -> Result<Job<'s>, Error> {

@@ -28,10 +28,7 @@ impl Executor<'_> {
 
     /// Until the scheduler has tried again, tasks report that no node takes them.
     async fn await_scheduler(&self, node: &NodeName) -> Result<(), Fault> {
-        self.through(node, async |again| {
-            Ok(scheduler::await_places(self.stack_manager(node, again).await?.api()).await?)
-        })
-        .await
+        self.on_manager(node, async |manager| Ok(scheduler::await_places(manager.api()).await?)).await
     }
 
     async fn perform(&self, node: &NodeName, action: &SwarmAction) -> Done {
