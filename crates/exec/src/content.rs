@@ -50,10 +50,8 @@ pub async fn read(
     }
 }
 
-pub(crate) async fn of_any_size(
-    project: &Project,
-    object: &FileObject,
-) -> Result<SecretSlice<u8>, Diagnostic> {
+/// The content of a config or secret of a Compose project. Unlike one of a swarm, it may be empty or large.
+pub async fn of_any_size(project: &Project, object: &FileObject) -> Result<SecretSlice<u8>, Diagnostic> {
     let odd = |message: String, help: &str| Diagnostic::error(&object.place, message, help);
     let bytes = match object.content.as_ref() {
         None | Some(Content::Driver) => return Ok(Vec::new().into()),

@@ -117,10 +117,6 @@ impl<'a> Compose<'a> {
         .await
     }
 
-    async fn remove_services(&self, keys: &[String]) -> Result<(), Fault> {
-        self.for_services("remove_services", keys).await
-    }
-
     /// For Compose, no service means all.
     async fn for_services(&self, command: &str, keys: &[String]) -> Result<(), Fault> {
         if !keys.is_empty() {

@@ -18,6 +18,7 @@ use skep_stack::on_purpose;
 use skep_stack::project::{earlier, parts};
 use skep_wait::stop::must_finish;
 
+use super::read::volumes;
 use super::watch::Launch;
 use super::{Compose, masked};
 use crate::apply::millis;
@@ -100,7 +101,7 @@ impl<'a> ProjectExecutor<'a> {
                 let stop = self.compose.stop(keys);
                 let launch =
                     Launch { document: deployed, file: CURRENT, started: keys, awaited: keys, fresh: keys };
-                self.watch(&launch, stop).await?.into_result()
+                self.watch(&launch, stop, "").await?.into_result()
             }
             Work::Stop(next, keys) => {
                 self.compose.save_version(CURRENT, next).await?;
@@ -111,7 +112,7 @@ impl<'a> ProjectExecutor<'a> {
                 self.set_restart_policies(next, keys, "always").await?;
                 let launch =
                     Launch { document: next, file: CURRENT, started: keys, awaited: keys, fresh: keys };
-                self.watch(&launch, self.compose.save_version(CURRENT, next)).await?.into_result()
+                self.watch(&launch, self.compose.save_version(CURRENT, next), "").await?.into_result()
             }
             Work::Remove => self.reported("removed", self.compose.remove()).await.map(|()| true),
         }
@@ -166,7 +167,7 @@ impl<'a> ProjectExecutor<'a> {
         let has_files = Cell::new(false);
         let change = async {
             self.set_aside(rollout).await?;
-            compose.remove_services(&rollout.removed).await?;
+            compose.for_services("remove_services", &rollout.removed).await?;
             self.change_files(home, &rollout.made, late).await?;
             has_files.set(true);
             if rollout.publishes {
@@ -177,7 +178,7 @@ impl<'a> ProjectExecutor<'a> {
         let Rollout { wanted, started, awaited, changed, .. } = rollout;
         let fresh = &[&started[..], changed].concat();
         let outcome =
-            self.watch(&Launch { document: wanted, file: NEXT, started, awaited, fresh }, change).await?;
+            self.watch(&Launch { document: wanted, file: NEXT, started, awaited, fresh }, change, "").await?;
         if let Some(key) = outcome.slow_with_data.iter().find(|key| changed.contains(key)) {
             self.keep(home, rollout).await?;
             return Err(self.still_starting(rollout, key));
@@ -319,7 +320,7 @@ impl<'a> ProjectExecutor<'a> {
         let was_there = |key: &String| rollout.last.as_ref().is_some_and(|last| last.service(key).is_some());
         let (old, new): (Vec<_>, Vec<_>) =
             rollout.changed.iter().chain(&rollout.removed).cloned().partition(was_there);
-        compose.remove_services(&new).await?;
+        compose.for_services("remove_services", &new).await?;
         compose.for_services("stop_services", &old).await?;
         compose.in_folder::<()>(home, sync::Work::Undo).await?;
         for (single, id) in rollout.single_containers() {
@@ -328,7 +329,7 @@ impl<'a> ProjectExecutor<'a> {
         }
         let Some(last) = &rollout.last else { return compose.remove().await.map(|()| Vec::new()) };
         let mut heirs = last.memory.anonymous.clone();
-        let existing = compose.volumes().await.map_err(|error| compose.fault(error))?;
+        let existing = volumes(&compose.api).await.map_err(|error| compose.fault(error))?;
         heirs.values_mut().for_each(|volumes| volumes.retain(|_, name| existing.contains(name)));
         heirs.retain(|key, volumes| old.contains(key) && !volumes.is_empty());
         let change = async {
@@ -337,7 +338,7 @@ impl<'a> ProjectExecutor<'a> {
         };
         let started = &Vec::from_iter(old.iter().filter(|key| !last.memory.stopped.contains(*key)).cloned());
         let launch = Launch { document: last, file: CURRENT, started, awaited: started, fresh: started };
-        let outcome = self.watch_with_remark(&launch, change, ", in its previous version").await?;
+        let outcome = self.watch(&launch, change, ", in its previous version").await?;
         compose.finish(last, rollout.previous.as_ref()).await?;
         outcome.fault.map_or(Ok(outcome.failed), Err)
     }

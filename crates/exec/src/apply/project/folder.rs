@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use secrecy::SecretSlice;
 use serde::de::DeserializeOwned;
 use skep_agent::backup::folders::label_key;
 use skep_agent::host::Fault;
@@ -16,17 +15,14 @@ use skep_agent::sync::Work;
 use skep_base::words::small_size;
 use skep_engine::{Engine, Error};
 use skep_gate::project::{DataMove, Moved};
-use skep_inventory::Diagnostic;
 use skep_inventory::model::NodeName;
 use skep_stack::compose::Document;
-use skep_stack::convert::FileObject;
-use skep_stack::load::Project;
 use skep_stack::project::folder_file::FolderFile;
 use skep_stack::project::parts;
 
 use crate::apply::project::{Compose, ContainerLine, masked};
 use crate::apply::stack::Manager;
-use crate::content;
+pub use crate::content::of_any_size as content;
 use crate::fleet::HostSession;
 
 /// Reads a line of `skep-agent project-log`. None for Compose's own remarks.
@@ -45,11 +41,6 @@ fn line(request: &Request) -> String {
 
 fn answer<T: DeserializeOwned>(session: &HostSession, printed: &str) -> Result<T, Fault> {
     serde_json::from_str(printed).map_err(|error| Fault::new(session.node(), error))?
-}
-
-/// The content of a config or secret. Unlike one of a swarm, it may be empty or large.
-pub async fn content(project: &Project, object: &FileObject) -> Result<SecretSlice<u8>, Diagnostic> {
-    content::of_any_size(project, object).await
 }
 
 /// Why the node's Compose refuses a version.

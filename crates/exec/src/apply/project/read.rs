@@ -74,7 +74,7 @@ async fn read_engine(api: &Api) -> Result<OnNode, Error> {
     })
 }
 
-async fn volumes(api: &Api) -> Result<BTreeSet<String>, Error> {
+pub(super) async fn volumes(api: &Api) -> Result<BTreeSet<String>, Error> {
     let volumes = api.get("list the volumes", "/volumes").await?;
     Ok(Volume::all(&volumes).map(|volume| volume.name().to_owned()).collect())
 }
@@ -141,10 +141,6 @@ impl Compose<'_> {
         let containers = self.api.all_containers().await?;
         let states = self.states(&containers).await?;
         Ok((containers, states))
-    }
-
-    pub(super) async fn volumes(&self) -> Result<BTreeSet<String>, Error> {
-        volumes(&self.api).await
     }
 
     pub(super) async fn states(&self, containers: &[Container]) -> Result<Vec<ProjectContainer>, Error> {

@@ -46,17 +46,9 @@ impl Outcome {
 }
 
 impl ProjectExecutor<'_> {
-    /// Does `work` first. Fails only if the user stops skep, or if the node does not answer.
+    /// Does `work` first. `remark` follows the state of each service that runs. Fails only if the user stops skep, or if the
+    /// node does not answer.
     pub(super) async fn watch(
-        &self,
-        launch: &Launch<'_>,
-        work: impl Future<Output = Result<(), Fault>>,
-    ) -> Result<Outcome, Fault> {
-        self.watch_with_remark(launch, work, "").await
-    }
-
-    /// The same, with a text after the state of each service that runs.
-    pub(super) async fn watch_with_remark(
         &self,
         launch: &Launch<'_>,
         work: impl Future<Output = Result<(), Fault>>,

@@ -62,8 +62,9 @@ pub(super) async fn deploy(
     if !first.is_empty() {
         manager.await_no_tasks(&first).await?;
     }
-    let watch =
-        Watch::new(manager, deploy.waiting).with_logins(deploy.logins).hiding(deploy.contents.secrets());
+    let mut watch = Watch::new(manager, deploy.waiting);
+    watch.logins = deploy.logins;
+    watch.secrets = deploy.contents.secrets();
     let rollout = Rollout { manager, deploy, change, ids, unsent: work.clone(), watch };
     let went_well = rollout.run().await?;
     for service in last.into_iter().filter(|_| !deploy.waiting.stop.is_asked()) {

@@ -35,15 +35,11 @@ impl Manager {
     /// Tries again if the engine refuses, because it may still be removing the network of an earlier stack with the same
     /// name. Returns its ID.
     async fn create_network(&self, network: &Network) -> Result<String, Error> {
-        let create = async || {
-            let made = self.api.post(DOING, "/networks/create", network.json(), None).await?;
-            Ok(id(&made).to_owned())
-        };
         let mut wait = Wait::new("the name of a network to be free", Duration::from_secs(6));
         loop {
-            match create().await {
+            match self.api.post(DOING, "/networks/create", network.json(), None).await {
                 Err(Error::Refused { status: 409, .. }) if wait.goes_on().await => {}
-                other => return other,
+                made => return Ok(id(&made?).to_owned()),
             }
         }
     }

@@ -6,7 +6,7 @@ use skep_docker::{Service, SwarmSnapshot, of_stack};
 use skep_engine::{Error, query};
 use skep_event::{Event, Sink};
 use skep_stack::plan::StackPlan;
-use skep_stack::removals::{Removal, unused_versions};
+use skep_stack::removals::unused_versions;
 use skep_wait::Wait;
 
 use super::Manager;
@@ -59,21 +59,15 @@ pub(super) async fn services(
 pub async fn clean_as_planned(manager: &Manager, plan: &StackPlan, swarm: &SwarmSnapshot) {
     let mut unused = unused_versions(&plan.stack, swarm);
     unused.retain(|version| plan.removals.contains(version));
-    manager.remove_versions(&unused).await;
+    for version in unused {
+        let Some(kind) = version.file_kind() else { continue };
+        // If somebody has started to use it, the engine refuses, and it stays.
+        let _ =
+            manager.api.delete("remove an old version", &format!("/{}/{}", kind.section(), version.id)).await;
+    }
 }
 
 impl Manager {
-    async fn remove_versions(&self, versions: &[Removal]) {
-        for version in versions {
-            let Some(kind) = version.file_kind() else { continue };
-            // If somebody has started to use it, the engine refuses, and it stays.
-            let _ = self
-                .api
-                .delete("remove an old version", &format!("/{}/{}", kind.section(), version.id))
-                .await;
-        }
-    }
-
     pub(super) async fn delete_service(&self, service: &Service) -> Result<(), Error> {
         self.api.delete("remove a service", &format!("/services/{}", service.id())).await?;
         if service.spec().is_scheduled() {

@@ -101,7 +101,8 @@ impl Manager {
     /// Waits until these services run or have failed, without a change. One that lacks its image gets today's login. Returns
     /// whether all run.
     pub async fn await_start(&self, services: &[&Service], logins: &Logins, waiting: Waiting<'_>) -> bool {
-        let mut watch = Watch::new(self, waiting).with_logins(Some(logins));
+        let mut watch = Watch::new(self, waiting);
+        watch.logins = Some(logins);
         for service in services {
             watch.announce(service.name());
             watch.follow((*service).clone(), Sent::Nothing);
@@ -118,7 +119,7 @@ impl Manager {
         }
         let path = self.unchanged(service).await?.update_path() + "&rollback=previous";
         self.api.post("roll a service back", &path, service.spec().json(), None).await?;
-        let stored = self.read_service(service).await?;
+        let stored = self.service(service.id()).await?;
         self.note_change(Some(service), Some(&stored)).await;
         Ok(stored)
     }
@@ -144,13 +145,9 @@ impl Manager {
         self.api.get("read a service", &format!("/services/{name}")).await.map(Service::from)
     }
 
-    async fn read_service(&self, service: &Service) -> Result<Service, Error> {
-        self.service(service.id()).await
-    }
-
     /// The service with its newest version number. Fails if its specification has changed.
     pub(super) async fn unchanged(&self, service: &Service) -> Result<Service, Error> {
-        let now = self.read_service(service).await?;
+        let now = self.service(service.id()).await?;
         if now.spec() == service.spec() {
             return Ok(now);
         }

@@ -142,13 +142,8 @@ fn new(object: &FileObject, taken: bool) -> (String, Value) {
 fn letters() -> String {
     use std::hash::{BuildHasher, RandomState};
     const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
-    let mut number = RandomState::new().hash_one(std::time::Instant::now());
-    let mut next = || {
-        let letter = LETTERS[(number % 32) as usize];
-        number /= 32;
-        char::from(letter)
-    };
-    (0..8).map(|_| next()).collect()
+    let bytes = RandomState::new().hash_one(std::time::Instant::now()).to_le_bytes();
+    bytes.iter().map(|byte| char::from(LETTERS[usize::from(byte % 32)])).collect()
 }
 
 /// What changes in the text of a config. After a revert, the version in use is not the newest one.

@@ -38,9 +38,9 @@ pub(super) struct Watch<'a> {
     waiting: Waiting<'a>,
     followed: Vec<Followed>,
     /// What the lines of a failed task must not show.
-    secrets: &'a [SecretString],
+    pub(super) secrets: &'a [SecretString],
     /// The user's logins to registries, if the nodes may get them.
-    logins: Option<&'a Logins>,
+    pub(super) logins: Option<&'a Logins>,
     /// Services that are finished, and whether they run.
     pub(super) ended: BTreeMap<String, bool>,
 }
@@ -58,14 +58,6 @@ struct Followed {
 impl<'a> Watch<'a> {
     pub(super) fn new(manager: &'a Manager, waiting: Waiting<'a>) -> Self {
         Self { manager, waiting, followed: Vec::new(), secrets: &[], logins: None, ended: BTreeMap::new() }
-    }
-
-    pub(super) fn hiding(self, secrets: &'a [SecretString]) -> Self {
-        Self { secrets, ..self }
-    }
-
-    pub(super) fn with_logins(self, logins: Option<&'a Logins>) -> Self {
-        Self { logins, ..self }
     }
 
     pub(super) fn announce(&self, service: &str) {
