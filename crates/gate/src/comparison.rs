@@ -70,7 +70,8 @@ pub struct Difference {
     service: Option<Service>,
     /// The node that the overlay networks have lost, if a restart of its engine may end the difference.
     cut_off: Option<NodeName>,
-    suspects: Vec<NodeName>,
+    /// The nodes at which all blocked paths end.
+    pub suspects: Vec<NodeName>,
     /// Whether it is about the packets of overlay networks.
     pub is_of_overlay: bool,
     /// Whether a step has failed with it, so that the user has seen it.
@@ -116,11 +117,6 @@ impl Difference {
     pub fn of_lost_manager(blocked: &BTreeSet<Path>, only_manager: &NodeName) -> Option<Self> {
         let (worker, finding) = overlay::manager_is_lost(blocked, only_manager)?;
         Some(Self { cut_off: Some(worker), ..Self::of_paths(finding) })
-    }
-
-    /// The nodes at which all blocked paths end.
-    pub fn suspects(&self) -> &[NodeName] {
-        &self.suspects
     }
 
     /// The node whose engine may need a restart.

@@ -24,12 +24,17 @@ use crate::{
 pub trait Subject: Clone {
     /// What it does to tasks, after these pins were made.
     fn forecast(&self, input: &GateInput<'_>, pins: &[Pin]) -> Forecast;
-    /// The pins that it has planned itself.
-    fn own_pins(&self) -> Vec<Pin>;
+    /// The pins that it has planned itself. Those of a plan of hosts are steps instead, because they must come at their moment
+    /// in a move or a restore.
+    fn own_pins(&self) -> Vec<Pin> {
+        Vec::new()
+    }
     /// Takes over the table, the findings and the pins.
     fn record(&mut self, verdict: &Verdict);
     /// The services that it makes, changes or removes, and watches by itself.
-    fn own_services(&self) -> Vec<&str>;
+    fn own_services(&self) -> Vec<&str> {
+        Vec::new()
+    }
     /// Whether its planner or a safeguard has found a reason not to execute it.
     fn has_refusals(&self) -> bool;
 }

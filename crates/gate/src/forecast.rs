@@ -58,7 +58,7 @@ pub(super) struct Stop {
 }
 
 /// Why tasks stop or start.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Cause {
     /// Their node runs no tasks.
     Node(Absence),
@@ -67,11 +67,12 @@ pub(super) enum Cause {
     /// Their data move or are replaced.
     Data,
     /// Their service is made, changed or removed.
+    #[default]
     Specification,
 }
 
 /// A service whose tasks stop or start.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Disruption {
     pub(super) service: String,
     pub(super) cause: Cause,
@@ -107,18 +108,7 @@ impl Disruption {
 
     /// A new service that has no place yet.
     pub(super) fn new(spec: &Spec) -> Self {
-        Self {
-            service: spec.name().to_owned(),
-            cause: Cause::Specification,
-            before: None,
-            next: Some(spec.clone()),
-            runs_on: Nodes::new(),
-            stops_on: Nodes::new(),
-            starts_on: Nodes::new(),
-            ends_on: Nodes::new(),
-            is_ever_without_node: false,
-            no_room: None,
-        }
+        Self { service: spec.name().to_owned(), next: Some(spec.clone()), ..Self::default() }
     }
 
     /// The nodes that may get a task, and have none now.

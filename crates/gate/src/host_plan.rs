@@ -47,11 +47,6 @@ impl Subject for Plan {
         }
     }
 
-    /// Its own pins are steps, because they must come at their moment in a move or a restore.
-    fn own_pins(&self) -> Vec<Pin> {
-        Vec::new()
-    }
-
     fn record(&mut self, verdict: &Verdict) {
         self.interruptions.clone_from(&verdict.table);
         self.warn(verdict.warnings.clone());
@@ -66,10 +61,6 @@ impl Subject for Plan {
             }
             phase.steps = steps.into();
         }
-    }
-
-    fn own_services(&self) -> Vec<&str> {
-        Vec::new()
     }
 
     fn has_refusals(&self) -> bool {

@@ -288,17 +288,9 @@ impl Subject for ProjectChange {
         Forecast::default()
     }
 
-    fn own_pins(&self) -> Vec<Pin> {
-        Vec::new()
-    }
-
     fn record(&mut self, verdict: &Verdict) {
         self.shown.warnings.extend_from_slice(&verdict.warnings);
         self.shown.problems.extend_from_slice(&verdict.refusals);
-    }
-
-    fn own_services(&self) -> Vec<&str> {
-        Vec::new()
     }
 
     fn has_refusals(&self) -> bool {

@@ -145,7 +145,7 @@ impl Executor<'_> {
     pub(super) async fn end_turn(&self, node: &NodeName, node_id: &str) -> Result<(), Fault> {
         self.undrain(node, node_id).await?;
         let differences = Box::pin(self.compare(node, Moment::AllAreBack)).await;
-        let is_cut_off = differences.iter().any(|difference| difference.suspects().contains(node));
+        let is_cut_off = differences.iter().any(|difference| difference.suspects.contains(node));
         if !is_cut_off || !locked(&self.baseline.restarted).contains(node) || self.stop.is_asked() {
             return first_as_fault(&differences);
         }
