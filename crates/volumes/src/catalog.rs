@@ -214,6 +214,22 @@ impl Catalog {
         named.min_by_key(|member| member.is_down())
     }
 
+    /// The record of a node that a command needs.
+    pub(super) fn check_member(&self, node: &NodeName) -> Result<&Member, Finding> {
+        let message = format!("{node} is not a member of a swarm that has a leader");
+        self.member(node).ok_or_else(|| Finding::of(node, message, "look at `skep status`"))
+    }
+
+    /// Whether a node has this label for a volume.
+    pub(super) fn has_label(&self, node: &NodeName, volume: &str, place: Place) -> bool {
+        self.member(node).and_then(|member| pins::place(member, volume)) == Some(place)
+    }
+
+    /// Whether a new machine has yet to get the copy of the one before it.
+    pub(super) fn is_awaited(&self, node: &NodeName, volume: &str) -> bool {
+        self.entry(node, volume).is_some_and(|entry| entry.presence == Presence::Awaited)
+    }
+
     /// The members that have a label for this volume.
     pub(super) fn labelled(&self, volume: &str) -> Vec<(&Member, Place)> {
         self.swarm.members.iter().filter_map(|member| Some((member, self.place(member, volume)?))).collect()

@@ -1,6 +1,6 @@
 //! `skep volume use`: the user says which copy of a volume is the real one, or starts it empty.
 
-use skep_agent::backup::{Presence, Purpose};
+use skep_agent::backup::Purpose;
 use skep_base::words::typed_word;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
@@ -67,18 +67,9 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
     let Choice { volume, node, is_empty, force } = choice;
     check(catalog, choice)?;
     refuse_unread_home(catalog, volume)?;
-    let member = catalog.member(node);
-    let member = member.ok_or_else(|| {
-        Finding::of(
-            node,
-            format!("{node} is not a member of a swarm that has a leader"),
-            "look at `skep status`",
-        )
-    })?;
+    let member = catalog.check_member(node)?;
     let mut volumes = if *is_empty { vec![volume.clone()] } else { moving_together(catalog, node, volume) };
-    volumes.retain(|one| {
-        one == volume || catalog.entry(node, one).is_none_or(|entry| entry.presence != Presence::Awaited)
-    });
+    volumes.retain(|one| one == volume || !catalog.is_awaited(node, one));
     refuse_open_move(catalog, &volumes)?;
     let mut hold = Hold::of(catalog, &volumes, node);
     let (siblings, is_whole) = hold.take_siblings()?;
@@ -93,10 +84,8 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
     }
     let running: Vec<_> =
         hold.services.iter().flat_map(|service| catalog.swarm.occupied_by(service)).collect();
-    let is_settled = |one: &String| {
-        catalog.recorded(one).as_ref() == Some(node)
-            && catalog.entry(node, one).is_none_or(|entry| entry.presence != Presence::Awaited)
-    };
+    let is_settled =
+        |one: &String| catalog.recorded(one).as_ref() == Some(node) && !catalog.is_awaited(node, one);
     let begins =
         catalog.begin(node, &volumes).filter(|_| !steps.is_empty() || !volumes.iter().all(is_settled));
     let others = hold.labelled().into_iter().filter(|other| *other != member);
@@ -146,8 +135,7 @@ fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> R
     }
     let (word, files) =
         (typed_word(volume), catalog.measures.get(&(node.clone(), volume.clone())).map(|own| own.files));
-    let is_labelled =
-        catalog.member(node).and_then(|member| pins::place(member, volume)) == Some(Place::Here);
+    let is_labelled = catalog.has_label(node, volume, Place::Here);
     let (message, help) = match catalog.volume(node, volume) {
         _ if !catalog.volumes.contains_key(node) => {
             (format!("skep cannot read {node} or its engine"), "look at `skep status`".to_owned())

@@ -168,15 +168,13 @@ pub fn doubled(catalog: &Catalog) -> Vec<Finding> {
 }
 
 fn present_row(catalog: &Catalog, node: &NodeName, volume: &Volume) -> Row {
-    let is_awaited =
-        catalog.entry(node, &volume.name).is_some_and(|entry| entry.presence == Presence::Awaited);
     let is_own = !is_unique(&volume.name, catalog.swarm.specs()) && volume.alive().next().is_some();
     let is_current = is_own || catalog.current(&volume.name).contains(node);
     let state = match volume.kind {
         VolumeKind::Anonymous => RowState::Anonymous,
         VolumeKind::Elsewhere => RowState::Elsewhere,
         VolumeKind::SetAside => RowState::SetAside,
-        _ if is_awaited => RowState::Awaited,
+        _ if catalog.is_awaited(node, &volume.name) => RowState::Awaited,
         _ if is_current => RowState::Current,
         _ => RowState::OldCopy,
     };

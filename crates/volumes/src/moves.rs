@@ -3,9 +3,9 @@
 //! The labels say how far a move has come. Until the new node has the label `here`, the old node has the valid data, and
 //! a repeated move begins again. After that, only the old copy is left to remove.
 
+use skep_agent::backup::Purpose;
 use skep_agent::backup::folders::{is_folder, overlap};
 use skep_agent::backup::volume::{Volume, VolumeKind};
-use skep_agent::backup::{Presence, Purpose};
 use skep_base::words::{list, typed_word};
 use skep_docker::{Member, Service};
 use skep_inventory::model::NodeName;
@@ -45,10 +45,8 @@ pub fn plan(catalog: &Catalog, wanted: &Move) -> Plan {
 /// Lets the services run on the old node again, if a move has failed before the new node had the data.
 pub fn give_up(catalog: &Catalog, wanted: &Move) -> Plan {
     let moving = Place::MovingTo(wanted.to.0.clone());
-    let is_open = |from: &NodeName| {
-        *from != wanted.to
-            && catalog.member(from).and_then(|it| pins::place(it, &wanted.volume)) == Some(moving.clone())
-    };
+    let is_open =
+        |from: &NodeName| *from != wanted.to && catalog.has_label(from, &wanted.volume, moving.clone());
     match catalog.valid_on(&wanted.volume).into_iter().find(is_open) {
         Some(from) => plan(catalog, &Move { of: Some(from.clone()), to: from, ..wanted.clone() }),
         None => Plan::default(),
@@ -78,11 +76,7 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         return Err(Finding::of(from, format!("{inner} is in {outer}, and both are copied"), help));
     }
     let hold = Hold::of(catalog, volumes, to);
-    let member = |node: &NodeName| {
-        let message = format!("{node} is not a member of a swarm that has a leader");
-        catalog.member(node).ok_or_else(|| Finding::of(node, message, "look at `skep status`"))
-    };
-    let (old, new) = (member(from)?, member(to)?);
+    let (old, new) = (catalog.check_member(from)?, catalog.check_member(to)?);
     hold.check_pins(|_| format!("give it the constraint `{}` first", pins::constraint(&wanted.volume)))?;
     let mut steps = hold.pin(&[old]);
     if from == to {
@@ -224,11 +218,9 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
             ))
         }
         // Its backup would outrank the real data.
-        Some(_) if catalog.entry(&from, volume).is_some_and(|it| it.presence == Presence::Awaited) => {
-            Err(catalog
-                .missed(volume)
-                .unwrap_or_else(|| Finding::of(&from, format!("{from} has not got {volume} back"), restore)))
-        }
+        Some(_) if catalog.is_awaited(&from, volume) => Err(catalog
+            .missed(volume)
+            .unwrap_or_else(|| Finding::of(&from, format!("{from} has not got {volume} back"), restore))),
         Some(kind) if kind.is_movable() => Ok(from),
         Some(_) => Err(Finding::of(
             &from,

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use skep_agent::backup::Presence;
 use skep_agent::backup::folders::is_folder;
 use skep_base::words::typed_word;
 use skep_docker::is_anonymous;
@@ -13,7 +12,6 @@ use skep_plan::plan::Step;
 use skep_plan::plan::backup::BackupAction;
 use skep_stack::compose::{self, Note};
 use skep_stack::health::Condition;
-use skep_stack::pins;
 use skep_stack::workloads::{Project, Workload};
 
 use super::{Catalog, step};
@@ -76,12 +74,12 @@ impl Catalog {
 
     /// Why a project must not start on a node with what that has of a volume or folder. None if no other data are known.
     pub fn missed_by_project(&self, project: &str, node: &NodeName, volume: &str) -> Option<Finding> {
-        let is_chosen = self.member(node).and_then(|member| pins::place(member, volume)) == Some(Place::Here);
+        let is_chosen = self.has_label(node, volume, Place::Here);
         let exists = self.volume(node, volume).is_some();
         if is_chosen && exists {
             return None;
         }
-        let is_awaited = self.entry(node, volume).is_some_and(|entry| entry.presence == Presence::Awaited);
+        let is_awaited = self.is_awaited(node, volume);
         let real = self.valid_on(volume).into_iter().find(|other| other != node);
         // What `files` has placed on a new node are not the data.
         let has_run_elsewhere =

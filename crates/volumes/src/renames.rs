@@ -25,6 +25,10 @@ fn with_key<'o>(key: &'o str, swarm: &'o SwarmSnapshot) -> impl Iterator<Item = 
     })
 }
 
+fn is_used(volume: &str, swarm: &SwarmSnapshot) -> bool {
+    swarm.specs().flat_map(local_volumes).any(|own| own == volume)
+}
+
 /// The earlier names under which a stack of the inventory still runs: its `was`, and any other one with the same service
 /// on one of its own volumes.
 pub fn predecessors(stack: &Stack, swarm: &SwarmSnapshot, inventory: &Inventory) -> BTreeSet<String> {
@@ -51,10 +55,7 @@ pub fn problem(stack: &Stack, swarm: &SwarmSnapshot, inventory: &Inventory) -> O
     let (start, outside) =
         (format!("{}_", named.was.as_ref().unwrap_or(&named.name)), outside(swarm, inventory));
     let repository = |image: &str| Image::read(image).familiar().split(['@', ':']).next().map(str::to_owned);
-    let is_known = |volume: &str| {
-        swarm.members.iter().any(|member| pins::place(member, volume).is_some())
-            || swarm.services.iter().any(|service| local_volumes(service.spec()).any(|own| own == volume))
-    };
+    let is_known = |volume: &str| pins::is_labelled(&swarm.members, volume) || is_used(volume, swarm);
     for service in &stack.services {
         let earlier =
             with_key(&service.key, swarm).filter(|(name, _)| *name == stack.name || outside.contains(name));
@@ -99,16 +100,13 @@ pub fn leftover(
     swarm: &SwarmSnapshot,
     inventory: &Inventory,
 ) -> Option<Finding> {
-    let is_used = |volume: &str| {
-        swarm.services.iter().any(|service| local_volumes(service.spec()).any(|own| own == volume))
-    };
     let labelled = |member: &Member| {
         Vec::from_iter(
             member.labels().pairs().filter_map(|(key, _)| skep_agent::backup::folders::labelled_volume(key)),
         )
     };
     let keys: Vec<_> = new.iter().filter_map(|volume| volume.strip_prefix(&stack.name)).collect();
-    let left = swarm.members.iter().flat_map(labelled).filter(|volume| !is_used(volume));
+    let left = swarm.members.iter().flat_map(labelled).filter(|volume| !is_used(volume, swarm));
     let mut left =
         left.filter_map(|old| Some((keys.iter().find_map(|key| old.strip_suffix(key))?.to_owned(), old)));
     let (was, old) = left.find(|(was, _)| inventory.stacks.iter().all(|named| named.name != *was))?;

@@ -46,7 +46,7 @@ pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>
 impl Catalog {
     /// Whether a restore on this route was interrupted.
     pub fn has_begun(&self, Route { volume, on, .. }: &Route) -> bool {
-        has_label(self, on, volume, Place::Restoring)
+        self.has_label(on, volume, Place::Restoring)
     }
 }
 
@@ -96,7 +96,7 @@ fn lost_copies(catalog: &Catalog, wanted: &Restore, volume: &str) -> Vec<Result<
     let labelled = catalog.valid_on(volume);
     let is_lost = |(of, entry): &(&NodeName, &Entry)| {
         let is_missing = entry.presence.is_copied() && catalog.volume(of, volume).is_none();
-        let is_open = catalog.member(of).and_then(|own| pins::place(own, volume)) == Some(Place::Restoring);
+        let is_open = catalog.has_label(of, volume, Place::Restoring);
         entry.backup.is_some()
             && wanted.of.as_ref().map_or(!catalog.former.contains(of), |named| named == *of)
             && ((entry.presence == Presence::Awaited && !entry.is_found)
@@ -271,10 +271,6 @@ fn best_source(
     Ok(of.clone())
 }
 
-fn has_label(catalog: &Catalog, node: &NodeName, volume: &str, place: Place) -> bool {
-    catalog.member(node).and_then(|member| pins::place(member, volume)) == Some(place)
-}
-
 /// Fails if another node may have a better backup than `last`, which is one of the node `of`.
 fn refuse_rivals(
     catalog: &Catalog,
@@ -284,12 +280,12 @@ fn refuse_rivals(
     last: &Snapshot,
 ) -> Result<(), Finding> {
     // Its backup may be of the files that the unfinished restore has left there.
-    let is_restoring = |node| has_label(catalog, node, volume, Place::Restoring);
+    let is_restoring = |node| catalog.has_label(node, volume, Place::Restoring);
     // A label that somebody has moved by hand begins no generation, and the note of one may be lost with its machine.
     let noted = catalog.noted(volume).filter(|(_, time)| *time > last.generation).map(|(node, _)| node);
     let has_had_the_label = |node| {
         let may_have_the_disk =
-            has_label(catalog, node, volume, Place::Lost) && catalog.has_files(node, volume);
+            catalog.has_label(node, volume, Place::Lost) && catalog.has_files(node, volume);
         noted.as_ref() == Some(node) || (home == Some(node) && may_have_the_disk)
     };
     let is_rival = |node, entry: &Entry, own: &Snapshot| {
