@@ -80,7 +80,7 @@ impl Scene {
             let (target, options) = (target.clone(), options.clone());
             let connected = async move {
                 let session = ssh::connect(&target, &options).await;
-                session.map(|session| Box::new(session) as Box<dyn Remote>).map_err(|error| Refusal {
+                session.map(|session| Arc::new(session) as Arc<dyn Remote>).map_err(|error| Refusal {
                     fault: Fault::new("n1", &error.cause),
                     passing: error.is_transient(),
                 })
@@ -103,7 +103,7 @@ impl Scene {
         let passwords = Passwords::of("n1", &this_user(), Arc::default());
         let privilege = Privilege { elevation, passwords, places: vec![self.directory()] };
         let mut on_push = |done, _| pushed = done;
-        let (agents, remote) = (Arc::clone(&self.agents), Box::new(remote));
+        let (agents, remote) = (Arc::clone(&self.agents), Arc::new(remote));
         let opened = HostSession::open(NodeName::from("n1"), remote, agents, privilege, &mut on_push).await;
         (opened, pushed)
     }

@@ -228,7 +228,7 @@ pub(super) struct AgentOpener<'a> {
 
 impl AgentOpener<'_> {
     /// `user` is the login of the connection.
-    pub(super) async fn open(&self, remote: Box<dyn Remote>, user: &str) -> Result<HostSession, Bootstrap> {
+    pub(super) async fn open(&self, remote: Arc<dyn Remote>, user: &str) -> Result<HostSession, Bootstrap> {
         let Self { node, sink, passwords, agents } = self;
         let mut on_push = |done, total| sink(Event::Pushing { node: node.name.clone(), done, total });
         let privilege = Privilege {
@@ -286,7 +286,7 @@ impl Connector<'_> {
             None => session,
         };
         let first_contact = FirstContact::of(&session, &target.user);
-        let opened = match opener.open(Box::new(session), &target.user).await {
+        let opened = match opener.open(session, &target.user).await {
             Ok(opened) => opened,
             Err(error) => {
                 return Err(match is_left_halfway(&error, node, &target, ssh).await {
@@ -400,7 +400,7 @@ fn log_in_again(target: Target, ssh: &skep_ssh::Options) -> LogIn {
         async move {
             let session = skep_ssh::connect(&target, &ssh).await;
             session
-                .map(|session| Box::new(session) as Box<dyn Remote>)
+                .map(|session| Arc::new(session) as Arc<dyn Remote>)
                 .map_err(|error| Refusal { fault: error.fault(), passing: error.is_transient() })
         }
         .boxed()

@@ -87,10 +87,10 @@ impl FirstLoginRun<'_> {
         } else {
             session
         };
-        keys::install(&session, self.node, &lines).await?;
+        keys::install(&*session, self.node, &lines).await?;
         let session = settle(session, &target, &self.ssh, self.sink).await?;
         // Again, because the first boot can replace them too.
-        keys::install(&session, self.node, &lines).await?;
+        keys::install(&*session, self.node, &lines).await?;
         drop(session);
         let target = self.by_key();
         let session = self.connect(&target).await.map_err(|error| self.keys_refused(&error))?;
@@ -106,7 +106,7 @@ impl FirstLoginRun<'_> {
         }
         let by_key = Target { pin_later: self.target.pin_later.clone(), ..self.by_key() };
         let Ok(session) = self.connect(&by_key).await else { return false };
-        let Ok(agent) = self.opener.open(Box::new(session), "root").await else { return false };
+        let Ok(agent) = self.opener.open(Arc::new(session), "root").await else { return false };
         let known = KnownPasswords { image: self.image.clone(), new: self.new.clone(), needed: None };
         let is_done = replace::early(&agent, &known).await.is_ok();
         agent.close().await;

@@ -26,7 +26,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(15);
 pub(super) const PROBE: Duration = Duration::from_secs(15);
 
 /// Logs in to the host again.
-pub type LogIn = Arc<dyn Fn() -> BoxFuture<'static, Result<Box<dyn Remote>, Refusal>> + Send + Sync>;
+pub type LogIn = Arc<dyn Fn() -> BoxFuture<'static, Result<Arc<dyn Remote>, Refusal>> + Send + Sync>;
 
 /// Why a login failed.
 #[derive(Debug, Clone)]

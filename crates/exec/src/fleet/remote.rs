@@ -1,7 +1,5 @@
 //! Runs commands on a host: through an SSH session, or [on this computer](super::local).
 
-use std::sync::Arc;
-
 use futures_util::future::{BoxFuture, ready};
 use futures_util::{FutureExt, StreamExt, stream};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
@@ -56,21 +54,6 @@ pub trait Remote: Send + Sync {
     /// Frees such a port, unless dropping its connections does that.
     fn stop_listening(&self, _port: u16) -> BoxFuture<'_, ()> {
         ready(()).boxed()
-    }
-}
-
-/// A connection that its owner uses too.
-impl<R: Remote> Remote for Arc<R> {
-    fn exec<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel, skep_ssh::ExecError>> {
-        R::exec(self, command)
-    }
-
-    fn listen(&self) -> BoxFuture<'_, Option<Listening>> {
-        R::listen(self)
-    }
-
-    fn stop_listening(&self, port: u16) -> BoxFuture<'_, ()> {
-        R::stop_listening(self, port)
     }
 }
 

@@ -89,7 +89,7 @@ pub(super) struct SessionState {
 
 /// Starts agents on one host.
 pub(super) struct Launcher {
-    pub(super) remote: Box<dyn Remote>,
+    pub(super) remote: Arc<dyn Remote>,
     agents: Arc<Agents>,
     privilege: Privilege,
 }
@@ -101,7 +101,7 @@ impl HostSession {
     /// See [`Bootstrap`].
     pub async fn open(
         node: NodeName,
-        remote: Box<dyn Remote>,
+        remote: Arc<dyn Remote>,
         agents: Arc<Agents>,
         privilege: Privilege,
         on_push: &mut (dyn FnMut(u64, u64) + Send),
@@ -338,7 +338,7 @@ impl Launcher {
     }
 
     /// The same over another connection.
-    pub(super) fn over(&self, remote: Box<dyn Remote>) -> Self {
+    pub(super) fn over(&self, remote: Arc<dyn Remote>) -> Self {
         Self { remote, agents: Arc::clone(&self.agents), privilege: self.privilege.clone() }
     }
 }

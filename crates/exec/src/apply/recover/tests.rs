@@ -168,7 +168,7 @@ async fn run(script: Vec<Turn>, steps: usize, stop: &Stop) -> Ran {
             async move {
                 let up = !host.0.lock().unwrap().is_empty();
                 let off = || Refusal { fault: Fault::new("n1", "off"), passing: true };
-                if up { Ok(Box::new(host) as Box<dyn Remote>) } else { Err(off()) }
+                if up { Ok(Arc::new(host) as Arc<dyn Remote>) } else { Err(off()) }
             }
             .boxed()
         })
@@ -177,7 +177,7 @@ async fn run(script: Vec<Turn>, steps: usize, stop: &Stop) -> Ran {
     let (elevation, passwords) = (Elevation::None, Passwords::default());
     let privilege = Privilege { elevation, passwords, places: vec!["/x".to_owned()] };
     let on_push = &mut |_, _| ();
-    let opened = HostSession::open("n1".into(), Box::new(host.clone()), agents, privilege, on_push).await;
+    let opened = HostSession::open("n1".into(), Arc::new(host.clone()), agents, privilege, on_push).await;
     let session = opened.unwrap().reopened_by(again);
     let events = Arc::new(Mutex::new(Vec::new()));
     let sink: Sink = {

@@ -28,12 +28,12 @@ impl Connector<'_> {
             ..Passwords::of(&node.name.0, &local.user, keyring)
         };
         let opened = AgentOpener { node, sink: self.sink, passwords, agents }
-            .open(Box::new(local.clone()), &local.user)
+            .open(Arc::new(local.clone()), &local.user)
             .await;
         let opened = opened.map_err(|error| Missed::without_agent(node, &error))?;
         self.report_connected(begun);
         Ok(opened
-            .reopened_by(Arc::new(move || ready(Ok(Box::new(local.clone()) as Box<dyn Remote>)).boxed())))
+            .reopened_by(Arc::new(move || ready(Ok(Arc::new(local.clone()) as Arc<dyn Remote>)).boxed())))
     }
 }
 

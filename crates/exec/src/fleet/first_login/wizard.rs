@@ -63,11 +63,11 @@ async fn on_one_connection(
     wait: &mut Wait,
 ) -> Result<(), Fault> {
     let node = &opener.node.name;
-    let agent = opener.open(Box::new(Arc::clone(session)), user).await.map_err(|error| error.fault(node))?;
+    let agent = opener.open(Arc::clone(session) as _, user).await.map_err(|error| error.fault(node))?;
     while let Some(awaited) = advance(&agent, opener).await? {
         if !keys.is_empty() {
             // The next check notices a lost connection.
-            let _ = keys::install(session, node, keys).await;
+            let _ = keys::install(&**session, node, keys).await;
         }
         let (what, help) = words(awaited);
         wait.set_condition(what);

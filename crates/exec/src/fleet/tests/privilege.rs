@@ -66,7 +66,7 @@ impl Odd {
 
     async fn open(&self, elevation: Elevation, passwords: Passwords) -> Result<HostSession, Bootstrap> {
         let Local { shell, startup, path } = &self.setup.remote;
-        let remote = Box::new(Local { shell, startup, path: path.clone() });
+        let remote = Arc::new(Local { shell, startup, path: path.clone() });
         let places = vec![self.setup.cache().to_str().expect("text").to_owned()];
         let privilege = Privilege { elevation, passwords, places };
         let agents = Arc::new(self.setup.agents.clone());
