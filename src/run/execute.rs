@@ -18,7 +18,7 @@ use crate::run::failure::Failure;
 use crate::run::gate;
 use crate::run::image::{ensure, pull};
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::{manager, restored_swarm};
+use crate::run::nodes::restored_swarm;
 use crate::run::options::Common;
 use crate::run::sync::{restarts, supply};
 use crate::run::volume::ages;
@@ -164,8 +164,7 @@ async fn running_before(connections: Connections<'_>, plan: &Plan) -> Option<Swa
     if plan.is_empty() || restored_swarm::is_due(connections) {
         return None;
     }
-    let swarm = manager::of(connections.run, connections.fleet)?.task_snapshot().await;
-    connections.run.unread.note("that all services run as before", swarm)
+    connections.tasks_to_check("that all services run as before").await
 }
 
 /// Brings the images and makes the pins. Returns the swarm before the first step, if that matters.

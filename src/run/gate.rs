@@ -19,7 +19,7 @@ use skep_volumes::left_behind::Departure;
 
 use crate::run::image::obtainable;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::{manager, restored_swarm};
+use crate::run::nodes::restored_swarm;
 use crate::run::stack::hosts;
 use crate::run::volume::catalog::{self, History};
 
@@ -70,7 +70,7 @@ pub(crate) async fn for_services(
 
 /// The manager to ask about a plan. None if the plan leaves all tasks alone.
 pub(super) fn manager_for(connections: Connections<'_>, plan: &Plan) -> Option<Manager> {
-    if skep_gate::concerns_tasks(plan) { manager::of(connections.run, connections.fleet) } else { None }
+    if skep_gate::concerns_tasks(plan) { connections.manager() } else { None }
 }
 
 fn input<'a>(connections: Connections<'a>, swarm: &'a SwarmSnapshot) -> GateInput<'a> {

@@ -132,6 +132,10 @@ impl<'a> Workflow<'a> {
         self.run.view(&self.fleet)
     }
 
+    pub(crate) fn manager(&self) -> Option<Manager> {
+        self.connections().manager()
+    }
+
     pub(crate) async fn look_again(&mut self) {
         self.run.look_again(&mut self.fleet).await;
     }

@@ -4,7 +4,6 @@ use skep_gate::Difference;
 use skep_plan::cluster::Finding;
 
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 
 /// The differences that later parts of the run have not ended. Sends no request if there were none.
 pub(crate) async fn remaining(
@@ -13,7 +12,7 @@ pub(crate) async fn remaining(
 ) -> Vec<Finding> {
     differences.retain(|difference| !difference.is_reported);
     if !differences.is_empty()
-        && let Some(manager) = manager::of(connections.run, connections.fleet)
+        && let Some(manager) = connections.manager()
         && let Ok(swarm) = manager.task_snapshot().await
     {
         differences.retain(|difference| !difference.has_ended(&swarm));

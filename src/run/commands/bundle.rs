@@ -22,7 +22,6 @@ use skep_view::report::{Activity, Level, finding};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load};
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::Workflow;
@@ -139,7 +138,7 @@ async fn images(
 ) -> Result<(), Failure> {
     let run = connections.run;
     let logins = Logins::of_environment();
-    let swarm = match manager::of(run, connections.fleet) {
+    let swarm = match connections.manager() {
         Some(manager) => manager.snapshot().await?,
         None => Default::default(),
     };

@@ -15,7 +15,6 @@ use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::spread;
 use crate::run::stages::floating;
@@ -51,7 +50,7 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
     let is_started = execute::if_agreed(&mut flow, "Start the services?", shutdown::start).await;
     if is_started
         && !flow.accounts.is_empty()
-        && let Some(manager) = manager::of(&flow.run, &flow.fleet)
+        && let Some(manager) = flow.manager()
         && !spread::after_start(flow.connections(), &manager).await?
     {
         flow.halt = Some(Halt::Failed);
@@ -69,7 +68,7 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
 
 /// Waits until all services run, and names those that do not. Returns whether they run.
 async fn await_services(connections: Connections<'_>) -> Result<bool, Failure> {
-    let Some(manager) = manager::of(connections.run, connections.fleet) else { return Ok(false) };
+    let Some(manager) = connections.manager() else { return Ok(false) };
     let mut wait = Wait::new("all services", START_LIMIT).every(Duration::from_secs(1)).shown_by_caller();
     let mut named = Vec::new();
     loop {

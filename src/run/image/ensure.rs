@@ -14,7 +14,6 @@ use super::pull;
 use super::transfer;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 
 /// Gives images to the nodes that need them.
 ///
@@ -61,7 +60,7 @@ pub(crate) async fn supply_newcomers(connections: Connections<'_>) -> Vec<Failur
     if !is_needed {
         return failures;
     }
-    let Some(manager) = manager::of(connections.run, connections.fleet) else { return failures };
+    let Some(manager) = connections.manager() else { return failures };
     let swarm = connections.run.unread.note("that new members have their images", manager.snapshot().await);
     let Some(swarm) = swarm else { return failures };
     let needs = needs_of(&swarm, |spec, node| !spec.is_global() && joined.contains(node));

@@ -6,14 +6,17 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use futures_util::future::{LocalBoxFuture, join, join_all, ready};
 use skep_agent::host::{Fault, locked};
+use skep_docker::SwarmSnapshot;
 use skep_engine::{Engine, Error};
 use skep_exec::apply::ask_engine;
+use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::agent_commands::{AgentCommands, Answers};
 use skep_exec::fleet::{self, HostSession, NoSession};
 use skep_inventory::model::{Node, NodeName};
 use skep_plan::cluster::ClusterView;
 
 use crate::run::nodes::early_answers::EarlyAnswers;
+use crate::run::nodes::manager;
 use crate::run::options::Caller;
 use crate::run::{Fleet, Run};
 
@@ -47,6 +50,17 @@ pub(crate) struct Access {
 impl<'a> Connections<'a> {
     pub(crate) fn view(&self) -> ClusterView<'a> {
         self.run.view(self.fleet)
+    }
+
+    /// The manager that answers for the swarm, of those that the run has reached.
+    pub(crate) fn manager(&self) -> Option<Manager> {
+        manager::of(self.run, self.fleet)
+    }
+
+    /// The services and tasks of the swarm. None if no manager answers for it. After a fault, the user learns that skep cannot
+    /// check `what`.
+    pub(crate) async fn tasks_to_check(&self, what: &str) -> Option<SwarmSnapshot> {
+        self.run.unread.note(what, self.manager()?.task_snapshot().await)
     }
 
     /// Sends a request to the manager that answers for the swarm. None if there is none.

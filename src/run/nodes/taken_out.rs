@@ -7,7 +7,6 @@ use skep_plan::cluster::{ClusterView, Finding};
 use skep_stack::compose;
 
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::options::Caller;
 
 /// Compares the inventory with the one of the last `skep up`. Sends a request only if a stack has left it.
@@ -21,7 +20,7 @@ pub(crate) async fn warnings(connections: Connections<'_>) -> Vec<Finding> {
     let Some(roster) = &view.membership().ours else { return Vec::new() };
     let mut effects = Vec::from_iter(Revisions::of(&roster.cluster).lasting().taken_out(run.inventory));
     if effects.iter().any(|(effect, _)| matches!(effect, Lasting::Stack(_)))
-        && let Some(manager) = manager::of(run, connections.fleet)
+        && let Some(manager) = connections.manager()
         && let Ok(swarm) = manager.task_snapshot().await
     {
         let is_removed = |stack: &str| {

@@ -18,7 +18,6 @@ use crate::run::Run;
 use crate::run::checkout::{Tracked, folder, git, is_checkout};
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
 
@@ -106,7 +105,7 @@ pub(crate) async fn refuse_old_checkout(flow: &mut Workflow<'_>) {
     if !is_served {
         return;
     }
-    let Some(manager) = manager::of(&flow.run, &flow.fleet) else { return };
+    let Some(manager) = flow.manager() else { return };
     if let Some(refusal) = behind(&flow.run, &manager).await {
         flow.show(&Plan::refused(vec![refusal]));
     }
@@ -114,11 +113,11 @@ pub(crate) async fn refuse_old_checkout(flow: &mut Workflow<'_>) {
 
 /// Lets `skep serve` know that an undo has changed the hosts, or that a whole `skep up` has followed.
 pub(crate) async fn note_hosts(connections: Connections<'_>) {
-    let Connections { run, fleet, .. } = connections;
+    let run = connections.run;
     if run.inventory.serve.is_none() {
         return;
     }
-    let Some(manager) = manager::of(run, fleet) else { return };
+    let Some(manager) = connections.manager() else { return };
     let undone = run.policy.places_earlier_files;
     let _ = ledger::change(manager.api(), |ledger| ledger.undone = undone && ledger.commit.is_some()).await;
 }

@@ -39,7 +39,7 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     )?;
     let mut flow = Workflow::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
     flow.run.words = vec![stack.to_owned()];
-    let mut old = match crate::run::nodes::manager::of(&flow.run, &flow.fleet) {
+    let mut old = match flow.manager() {
         Some(manager) => {
             let swarm = manager.snapshot().await?;
             if of_stack(&swarm.services, stack).next().is_none() {

@@ -24,7 +24,6 @@ use skep_volumes::lost_data::{Needs, ProjectNeeds};
 
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::planned::Planned;
 use crate::run::policy::Deploys;
@@ -216,7 +215,7 @@ impl Stacks {
     }
 
     fn manager(&self, connections: Connections<'_>) -> Option<Manager> {
-        if self.is_empty() { None } else { manager::of(connections.run, connections.fleet) }
+        if self.is_empty() { None } else { connections.manager() }
     }
 }
 

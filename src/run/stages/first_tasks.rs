@@ -6,31 +6,26 @@ use skep_stack::recovery::starting_on;
 
 use super::Outcome;
 use crate::run::failure::Failure;
-use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::workflow::Workflow;
 
+/// Sends no request if no node has joined.
 pub(super) async fn apply(flow: &Workflow<'_>) -> Outcome {
-    Outcome::of(await_all(flow.connections()).await)
-}
-
-/// Returns whether they run. Sends no request if no node has joined.
-async fn await_all(connections: Connections<'_>) -> bool {
-    let Connections { run, fleet, .. } = connections;
+    let Workflow { run, fleet, .. } = flow;
     if fleet.joined.is_empty() {
-        return true;
+        return Outcome::Done;
     }
     // The check of the new members has reported a swarm without a manager.
-    let Some(manager) = manager::of(run, fleet) else { return true };
+    let Some(manager) = flow.manager() else { return Outcome::Done };
     let swarm = match manager.task_snapshot().await {
         Ok(swarm) => swarm,
         Err(error) => {
             Failure::from(error)
                 .reworded(|why| format!("cannot see whether the tasks of the new members run: {why}"))
                 .print(&run.common.printer());
-            return false;
+            return Outcome::FAILED;
         }
     };
     let waiting = Waiting { limit: START_LIMIT, sink: &run.sink, stop: &run.stop };
-    manager.await_start(&starting_on(&fleet.joined, &swarm), &Logins::of_environment(), waiting).await
+    let starting = starting_on(&fleet.joined, &swarm);
+    Outcome::of(manager.await_start(&starting, &Logins::of_environment(), waiting).await)
 }

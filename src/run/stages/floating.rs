@@ -17,7 +17,6 @@ use skep_wait::Wait;
 
 use super::Outcome;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::settle;
 use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
@@ -105,8 +104,7 @@ async fn is_served(
     if stacks.specifications().any(|spec| spec.ports().any(fits)) || stacks.use_network("host") {
         return true;
     }
-    if let Some(manager) = manager::of(connections.run, connections.fleet)
-        && let Some(swarm) = connections.run.unread.note("the published ports", manager.task_snapshot().await)
+    if let Some(swarm) = connections.tasks_to_check("the published ports").await
         && swarm.services.iter().any(|service| service.ports().any(fits))
     {
         return true;
@@ -131,14 +129,8 @@ pub(crate) async fn await_carriers(flow: &mut Workflow<'_>) -> bool {
         return true;
     }
     let mut swarm = SwarmSnapshot::default();
-    if !floating::findings(&flow.view()).is_empty()
-        && let Some(manager) = manager::of(&flow.run, &flow.fleet)
-    {
-        swarm = flow
-            .run
-            .unread
-            .note("which services are stopped", manager.task_snapshot().await)
-            .unwrap_or_default();
+    if !floating::findings(&flow.view()).is_empty() {
+        swarm = flow.connections().tasks_to_check("which services are stopped").await.unwrap_or_default();
     }
     let findings = |flow: &Workflow<'_>| {
         let view = &flow.view();

@@ -19,7 +19,6 @@ use skep_stack::program;
 
 use super::{Agenda, Outcome, Stage, outlook};
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::planned::Planned;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, execute, gate};
@@ -117,7 +116,7 @@ fn taken_out(Connections { run, fleet, .. }: Connections<'_>) -> Vec<(NodeName, 
 
 /// The services and volumes that need a plugin of a node. None if that cannot be read.
 async fn users(connections: Connections<'_>, node: &NodeName, plugin: &str) -> Option<Vec<String>> {
-    let manager = manager::of(connections.run, connections.fleet)?;
+    let manager = connections.manager()?;
     let engine = Manager::new(connections.fleet.sessions.get(node)?);
     let answers = tokio::try_join!(manager.task_snapshot(), engine.api().get("list the volumes", "/volumes"));
     let (swarm, volumes) =

@@ -24,7 +24,6 @@ use super::Outcome;
 use crate::run::execute;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::early_answers::CLUSTER;
-use crate::run::nodes::manager;
 use crate::run::nodes::serving::{OnHosts, libraries};
 use crate::run::options::Caller;
 use crate::run::planned::Planned;
@@ -159,7 +158,7 @@ impl Setup {
         plan.problems.extend(faults.into_iter().map(|(node, fault)| serve::problem(&node, fault)));
         if inventory.serve.is_none()
             && !plan.is_empty()
-            && let Some(manager) = manager::of(run, connections.fleet)
+            && let Some(manager) = connections.manager()
             && let Some(swarm) =
                 run.unread.note("whether jobs need `skep serve`", manager.job_snapshot().await)
         {

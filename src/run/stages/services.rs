@@ -7,7 +7,7 @@ use skep_inventory::model::Inventory;
 use super::{Agenda, Outcome, Stage, outlook, restoring};
 use crate::run::execute;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::{manager, restored_swarm};
+use crate::run::nodes::restored_swarm;
 use crate::run::planned::Planned;
 use crate::run::sync::restarts;
 use crate::run::volume::pins::{self, OtherStacks};
@@ -33,7 +33,7 @@ pub(super) async fn back_up_arrivals(flow: &mut Workflow<'_>, agenda: &mut Agend
 
 pub(super) async fn prepare_standbys(flow: &Workflow<'_>) -> Outcome {
     if flow.is_well()
-        && let Some(manager) = manager::of(&flow.run, &flow.fleet)
+        && let Some(manager) = flow.manager()
     {
         standby::prepare(flow.connections(), &manager).await;
     }

@@ -7,7 +7,6 @@ use skep_stack::{pins, placement};
 use skep_volumes::listing;
 
 use super::{Agenda, Outcome};
-use crate::run::nodes::manager;
 use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::Workflow;
 
@@ -29,9 +28,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
 }
 
 async fn read(flow: &Workflow<'_>) -> Vec<Finding> {
-    let Some(manager) = manager::of(&flow.run, &flow.fleet) else { return Vec::new() };
-    let Some(swarm) = flow.run.unread.note("whether services wait for data", manager.task_snapshot().await)
-    else {
+    let Some(swarm) = flow.connections().tasks_to_check("whether services wait for data").await else {
         return Vec::new();
     };
     let mut findings = Vec::new();

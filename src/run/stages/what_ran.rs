@@ -24,7 +24,6 @@ use skep_stack::{placement, trial, volumes};
 use super::{Agenda, Outcome, old_work};
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::planned::Planned;
 use crate::run::policy::Deploys;
 use crate::run::stack::compose::select::Selection;
@@ -92,7 +91,7 @@ pub(in crate::run) fn has_project(connections: Connections<'_>, name: &str) -> O
 }
 
 pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outcome {
-    let manager = manager::of(&flow.run, &flow.fleet);
+    let manager = flow.manager();
     let Some(manager) = manager.filter(|_| flow.run.policy.deploys != Deploys::Everything) else {
         return Outcome::Done;
     };

@@ -21,7 +21,6 @@ use skep_stack::placed::{OnNodes, readers_of, restarted, stale_tasks};
 
 use crate::run::checks::joined;
 use crate::run::exit::Halt;
-use crate::run::nodes::manager;
 use crate::run::options::Caller;
 use crate::run::policy::Deploys;
 use crate::run::stack::START_LIMIT;
@@ -53,7 +52,7 @@ pub(crate) fn note_restored(flow: &mut Workflow<'_>, plan: &Plan, before: &Swarm
 
 /// None if the run has no swarm, or cannot read it. The second is a difference.
 async fn read_swarm(flow: &mut Workflow<'_>) -> Option<(Manager, SwarmSnapshot)> {
-    let manager = manager::of(&flow.run, &flow.fleet)?;
+    let manager = flow.manager()?;
     match manager.snapshot().await {
         Ok(swarm) => Some((manager, swarm)),
         Err(error) => {
@@ -113,7 +112,7 @@ pub(crate) async fn foreseen_restarts(flow: &Workflow<'_>, plan: &Plan) -> Optio
     if changes.is_empty() {
         return None;
     }
-    let manager = manager::of(&flow.run, &flow.fleet)?;
+    let manager = flow.manager()?;
     let swarm = flow.run.unread.note("which services get new files", manager.snapshot().await)?;
     let stale = changes.into_iter().flat_map(|(node, change)| stale_tasks(node, change, &swarm)).collect();
     let services = services_with(&stale, &swarm);

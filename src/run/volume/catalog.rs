@@ -16,7 +16,6 @@ pub(crate) use skep_volumes::sources::{History, Sizes, Wanted};
 use skep_volumes::{Catalog, Repositories, listing};
 
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::options::Caller;
 
 /// Asks all nodes at once, for a run that has read its hosts.
@@ -27,7 +26,7 @@ pub(crate) async fn read(connections: Connections<'_>, history: History) -> Cata
 /// The same, with more choices.
 pub(crate) async fn read_for(connections: Connections<'_>, wanted: &Wanted<'_>) -> Catalog {
     let swarm = async {
-        match manager::of(connections.run, connections.fleet) {
+        match connections.manager() {
             Some(manager) => manager.task_snapshot().await,
             None => Ok(SwarmSnapshot::default()),
         }

@@ -27,7 +27,6 @@ use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::image::ensure::ensure;
 use crate::run::nodes::connections::Connections;
-use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::compose::rollback::{self, Data};
 use crate::run::stack::compose::select::{Selected, Selection};
@@ -71,7 +70,7 @@ pub(crate) async fn run(
     };
     let restore = plan.clone();
     if let Some(agreed) = execute::propose(&mut flow, DO_THIS, |_| plan).await {
-        if let Some(manager) = manager::of(&flow.run, &flow.fleet)
+        if let Some(manager) = flow.manager()
             && let Err(failure) =
                 Box::pin(prepare(&flow, (&manager, &catalog.swarm), &specs, &rejected)).await
         {
@@ -80,7 +79,7 @@ pub(crate) async fn run(
         } else {
             execute::steps(&mut flow, &agreed).await;
             // A poll may have seen the bad image still running.
-            if let Some(manager) = manager::of(&flow.run, &flow.fleet) {
+            if let Some(manager) = flow.manager() {
                 taken_back::note(&manager, &rejected).await?;
                 Box::pin(conclude(&flow, &manager, stack, (&restore, &rejected))).await?;
             }
@@ -214,7 +213,7 @@ async fn of_project(
     let steps =
         plan.steps().map(|(_, step)| step.clone()).filter(|step| !is_its_start(&step.action)).collect();
     plan.phases = Plan::of(PhaseName::Backup, steps).phases;
-    let manager = manager::of(&flow.run, &flow.fleet).ok_or_else(|| Failure::failed("no manager answers"))?;
+    let manager = flow.manager().ok_or_else(|| Failure::failed("no manager answers"))?;
     let Some(agreed) = execute::propose(flow, DO_THIS, |_| plan.clone()).await else { return Ok(()) };
     taken_back::note(&manager, &image_changes(&saved, image_of)).await?;
     execute::steps(flow, &agreed).await;
