@@ -32,9 +32,10 @@ pub(crate) mod volume;
 pub(crate) mod workflow;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use skep_agent::wire::LockOwner;
 use skep_event::{Command, Event, Sink};
@@ -310,6 +311,16 @@ impl<'a> Run<'a> {
     /// Prints a note between the events.
     pub(crate) fn note(&self, text: &str) {
         self.reporter.pause(|| self.common.printer().note(text));
+    }
+
+    /// Waits for `work`. Prints a note if that takes longer than `limit`.
+    async fn note_if_slow<T>(&self, limit: Duration, text: &str, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        if let Ok(done) = tokio::time::timeout(limit, &mut work).await {
+            return done;
+        }
+        self.note(text);
+        work.await
     }
 
     /// The run's ID.

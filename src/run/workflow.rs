@@ -137,7 +137,7 @@ impl<'a> Workflow<'a> {
     }
 
     pub(crate) async fn look_again(&mut self) {
-        self.run.look_again(&mut self.fleet).await;
+        self.run.look_again_at(&mut self.fleet, |_| true).await;
     }
 
     /// Shows a plan. If it is refused, so is the run.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::join_all;
 use skep_audit::{Reach, Try, TryResult};
+use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::membership::NodeStanding;
@@ -60,19 +60,14 @@ async fn judge(run: &Run<'_>, fleet: &mut Fleet, reach: &Reach, joined: &BTreeSe
     }
     // The command that opens a port depends on the packet filter of the host. Only an inspection, as in an audit, reads
     // that.
-    inspect(run, fleet, &skep_audit::joined::concerned(&findings)).await;
-    skep_audit::joined::findings(&run.view(fleet), reach, joined)
-}
-
-async fn inspect(run: &Run<'_>, fleet: &mut Fleet, nodes: &BTreeSet<NodeName>) {
-    let sessions = fleet.sessions.iter().filter(|(name, _)| nodes.contains(name));
-    let inspections = sessions.map(|(name, session)| async move {
-        let seen = session.inspect(Vec::new(), skep_audit::wanted(run.inventory, name)).await;
-        (name.clone(), seen.ok().and_then(|seen| seen.facts.inspection))
-    });
-    for (name, inspection) in join_all(inspections).await {
+    let concerned = skep_audit::joined::concerned(&findings);
+    let inspect = async |name: &NodeName, session: &HostSession| {
+        session.inspect(Vec::new(), skep_audit::wanted(run.inventory, name)).await
+    };
+    for (name, seen) in fleet.on_sessions(|name| concerned.contains(name), inspect).await {
         if let Some(host) = fleet.hosts.get_mut(&name) {
-            host.facts.inspection = inspection;
+            host.facts.inspection = seen.ok().and_then(|seen| seen.facts.inspection);
         }
     }
+    skep_audit::joined::findings(&run.view(fleet), reach, joined)
 }

@@ -84,9 +84,7 @@ async fn let_others_follow<'a>(flow: &mut Workflow<'a>, limited: &'a Common, aft
     let Some(before) = flow.run.file.before else { return };
     for node in &limited.limit {
         flow.fleet.hosts.remove(node);
-        if let Some(session) = flow.fleet.sessions.remove(node) {
-            session.finish().await;
-        }
+        flow.fleet.disconnect(node).await;
     }
     flow.run.common = limited;
     flow.run.inventory = after;
@@ -215,9 +213,7 @@ impl Removal<'_> {
             flow.halt = Some(Halt::Failed);
         }
         for node in self.nodes {
-            if let Some(session) = flow.fleet.sessions.remove(node) {
-                session.finish().await;
-            }
+            flow.fleet.disconnect(node).await;
         }
     }
 }

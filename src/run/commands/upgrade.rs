@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::join_all;
 use skep_agent::resource::{Progress, Receipt};
 use skep_engine::Engine;
 use skep_event::{Command, Event};
@@ -72,20 +71,15 @@ async fn plan(connections: Connections<'_>, scope: Scope) -> Plan {
 
 /// Asks all hosts at once what apt offers.
 async fn offers(connections: Connections<'_>) -> BTreeMap<NodeName, Offers> {
-    let run = connections.run;
-    let fleet = connections.fleet;
-    let sink = &run.sink;
-    let sessions = fleet.sessions.iter().filter(|(name, _)| run.choices.includes(name));
+    let Connections { run, fleet, .. } = connections;
+    for node in fleet.sessions.keys().filter(|name| run.choices.includes(name)).cloned() {
+        (run.sink)(Event::StepProgress { node, progress: Progress::text("fetching package lists") });
+    }
     let has_failed = |printed: &str| Offers::read(printed).trouble.is_some();
-    let asked = sessions.map(|(name, session)| {
-        sink(Event::StepProgress { node: name.clone(), progress: Progress::text("fetching package lists") });
-        async move {
-            let offers = match run.downloads.apt_script(session, &script(engines()), has_failed).await {
-                Ok(printed) => Offers::read(&printed),
-                Err(fault) => Offers::unknown(fault.to_string()),
-            };
-            (name.clone(), offers)
-        }
-    });
-    join_all(asked).await.into_iter().collect()
+    let script = &script(engines());
+    let ask = async |_: &_, session: &_| {
+        let printed = run.downloads.apt_script(session, script, has_failed).await;
+        printed.map_or_else(|fault| Offers::unknown(fault.to_string()), |printed| Offers::read(&printed))
+    };
+    fleet.on_sessions(|name| run.choices.includes(name), ask).await.into_iter().collect()
 }

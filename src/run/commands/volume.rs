@@ -99,9 +99,8 @@ async fn report_checks(flow: &Workflow<'_>, plan: &Plan) {
     let read = async |session: &HostSession| {
         session.output_of(&format!("cat {LAST_CHECK}* && rm {LAST_CHECK}*"), 1 << 16).await
     };
-    for (node, lines) in flow.connections().on_nodes(has_passed, read).await {
-        let lines = flow.connections().note(&node, "how much the test has read", lines);
-        lines.iter().for_each(|lines| flow.run.note(String::from_utf8_lossy(lines).trim()));
+    for (_, lines) in flow.connections().answers("how much the test has read", has_passed, read).await {
+        flow.run.note(String::from_utf8_lossy(&lines).trim());
     }
 }
 

@@ -29,9 +29,7 @@ pub(crate) async fn write(connections: Connections<'_>, away: BTreeSet<NodeName>
         shell_word(&note.text())
     );
     let write = async |session: &HostSession| session.output_of(&script, 1 << 10).await;
-    for (node, written) in connections.on_nodes(lacks_it, write).await {
-        connections.note(&node, "that the absent nodes are noted", written);
-    }
+    connections.answers("that the absent nodes are noted", lacks_it, write).await;
 }
 
 /// The note of one host, for a run that has not read the hosts.

@@ -90,6 +90,17 @@ impl<'a> Connections<'a> {
         join_all(nodes.iter().map(|node| join(ready(node.name.clone()), one(&node.name)))).await
     }
 
+    /// The answers of these nodes to `ask`. Each fault is [noted](Self::note).
+    pub(crate) async fn answers<T>(
+        &self,
+        what: &str,
+        which: impl Fn(&NodeName) -> bool,
+        ask: impl AsyncFn(&HostSession) -> Result<T, Fault>,
+    ) -> Vec<(NodeName, T)> {
+        let all = self.on_nodes(which, ask).await.into_iter();
+        all.filter_map(|(node, answer)| self.note(&node, what, answer).map(|it| (node, it))).collect()
+    }
+
     /// The value of a node's answer. After a fault, the user learns that skep cannot check `what` there, unless the run has
     /// named that node already, or was never meant to reach it.
     pub(crate) fn note<T>(&self, node: &NodeName, what: &str, answer: Result<T, Fault>) -> Option<T> {

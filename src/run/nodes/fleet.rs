@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::{join, join_all, ready};
 use skep_agent::host::Fault;
 use skep_agent::wire::LockOwner;
 use skep_exec::apply::Sessions;
@@ -114,10 +115,25 @@ impl Fleet {
 
     /// Notes that a host needs its whole first login. Ends its session, if it has one.
     pub(crate) async fn add_fresh(&mut self, node: &NodeName) {
+        self.disconnect(node).await;
+        self.miss(node, Some(Obstacle::Login));
+        self.fresh.insert(node.clone());
+    }
+
+    /// Ends the session with a host, if there is one.
+    pub(crate) async fn disconnect(&mut self, node: &NodeName) {
         if let Some(session) = self.sessions.remove(node) {
             session.finish().await;
         }
-        self.miss(node, Some(Obstacle::Login));
-        self.fresh.insert(node.clone());
+    }
+
+    /// Does `work` at once on those of these hosts that have a session.
+    pub(crate) async fn on_sessions<T>(
+        &self,
+        which: impl Fn(&NodeName) -> bool,
+        work: impl AsyncFn(&NodeName, &HostSession) -> T,
+    ) -> Vec<(NodeName, T)> {
+        let sessions = self.sessions.iter().filter(|(name, _)| which(name));
+        join_all(sessions.map(|(name, session)| join(ready(name.clone()), work(name, session)))).await
     }
 }

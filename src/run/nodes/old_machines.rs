@@ -33,6 +33,11 @@ pub(crate) async fn remember(connections: Connections<'_>, machines: &[Machine])
     .await;
 }
 
+/// Takes the machines at the addresses of these nodes off the list of the swarm.
+pub(crate) async fn forget(connections: Connections<'_>, nodes: &[Node]) {
+    change(connections, |known| known.retain(|old| nodes.iter().all(|node| !old.is_at(node)))).await;
+}
+
 /// Remembers the old machine of a node that has got a new one.
 pub(crate) async fn remember_replaced(connections: Connections<'_>) {
     let run = connections.run;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
 use skep_agent::host::Fault;
 use skep_agent::resource::Key;
 use skep_agent::wire::{Claim, LockOwner};
@@ -184,9 +183,7 @@ impl<'a> Run<'a> {
         }
         let mut look = Readings::default();
         self.look_at(&self.nodes(|name| name == lost), &self.fleet_options(), false, &mut look).await?;
-        if let Some(session) = look.fleet.sessions.remove(lost) {
-            session.finish().await;
-        }
+        look.fleet.disconnect(lost).await;
         Ok(look.missed.remove(lost).filter(|why| why.obstacle().is_none()).map(|why| why.fault(lost)))
     }
 
@@ -208,26 +205,20 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Reads the state of all connected hosts again.
-    pub(crate) async fn look_again(&self, fleet: &mut Fleet) {
-        self.look_again_at(fleet, |_| true).await;
-    }
-
-    /// The same, but does not wait longer than `limit` for any host.
+    /// Reads the state of all connected hosts again, and does not wait longer than `limit` for any.
     pub(crate) async fn look_again_within(&self, fleet: &mut Fleet, limit: Duration) {
-        let surveys = fleet.sessions.iter().map(|(name, session)| async move {
+        let survey = async |name: &NodeName, session: &HostSession| {
             let host = tokio::time::timeout(limit, self.survey_again(name, session)).await;
-            (name.clone(), host.unwrap_or(Err(Unobserved::Away(Fault::new(name, "it does not answer")))))
-        });
-        let seen = join_all(surveys).await;
+            host.unwrap_or(Err(Unobserved::Away(Fault::new(name, "it does not answer"))))
+        };
+        let seen = fleet.on_sessions(|_| true, survey).await;
         take_up(fleet, seen);
     }
 
-    async fn look_again_at(&self, fleet: &mut Fleet, which: impl Fn(&NodeName) -> bool) {
-        let sessions = fleet.sessions.iter().filter(|(name, _)| which(name));
-        let surveys = sessions
-            .map(|(name, session)| async move { (name.clone(), self.survey_again(name, session).await) });
-        let seen = join_all(surveys).await;
+    /// Reads the state of these connected hosts again.
+    pub(crate) async fn look_again_at(&self, fleet: &mut Fleet, which: impl Fn(&NodeName) -> bool) {
+        let seen =
+            fleet.on_sessions(which, async |name, session| self.survey_again(name, session).await).await;
         take_up(fleet, seen);
     }
 

@@ -23,9 +23,8 @@ impl OnHosts {
         if run.common.caller != Caller::User || !is_used {
             return None;
         }
-        let looks =
-            fleet.sessions.iter().map(async |(name, session)| (name.clone(), installed(session).await));
-        let (looks, libraries) = join(join_all(looks), libraries(connections, inventory)).await;
+        let looks = fleet.on_sessions(|_| true, async |_, session| installed(session).await);
+        let (looks, libraries) = join(looks, libraries(connections, inventory)).await;
         Some(Self { looks, libraries })
     }
 }

@@ -62,8 +62,8 @@ pub(crate) async fn of_missing_shares(
         on_node(session, trials).await
     };
     let mut findings = Vec::new();
-    for (node, trials) in connections.on_nodes(|node| !due_on(node).is_empty(), try_all).await {
-        for trial in connections.note(&node, "the shares", trials).unwrap_or_default() {
+    for (node, trials) in connections.answers("the shares", |node| !due_on(node).is_empty(), try_all).await {
+        for trial in trials {
             let severity = if trial.share.mount.is_some() { Severity::Error } else { Severity::Warning };
             findings.extend(trial.finding(&node, view.inventory).map(|finding| finding.counted_as(severity)));
         }

@@ -39,10 +39,8 @@ pub(crate) async fn ask(
         questions.entry(node).or_default();
     }
     let ask = async |session: &HostSession| look(session, questions[session.node()].clone(), work).await;
-    for (node, answer) in connections.on_nodes(|node| questions.contains_key(node), ask).await {
-        let Some((answer, hardware)) = connections.note(&node, "the paths and ports", answer) else {
-            continue;
-        };
+    let is_asked = |node: &NodeName| questions.contains_key(node);
+    for (node, (answer, hardware)) in connections.answers("the paths and ports", is_asked, ask).await {
         facts.hardware.insert(node.clone(), hardware);
         facts.hosts.insert(node, answer);
     }
@@ -56,11 +54,7 @@ pub(crate) async fn survey(connections: Connections<'_>, paths: &Paths) -> BTree
         let absent = found.observed.into_iter().filter_map(if_absent).collect();
         Ok(Survey { absent, hardware: found.facts.surroundings.hardware })
     };
-    let answers = connections.on_nodes(|node| paths.contains_key(node), ask).await;
-    answers
-        .into_iter()
-        .filter_map(|(node, survey)| connections.note(&node, "the bound paths", survey).map(|it| (node, it)))
-        .collect()
+    connections.answers("the bound paths", |node| paths.contains_key(node), ask).await.into_iter().collect()
 }
 
 /// The shares and disks of the nodes that the run has read, and of the other members that are up.
@@ -125,11 +119,8 @@ pub(crate) async fn project_ports(
     let ask = async |session: &HostSession| {
         ports_of_projects(session, &hosts[session.node()].facts.surroundings.projects, |_| true).await
     };
-    let answers = connections.on_nodes(|node| nodes.contains(node) && hosts.contains_key(node), ask).await;
-    answers
-        .into_iter()
-        .filter_map(|(node, ports)| connections.note(&node, "the ports", ports).map(|it| (node, it)))
-        .collect()
+    let is_asked = |node: &NodeName| nodes.contains(node) && hosts.contains_key(node);
+    connections.answers("the ports", is_asked, ask).await.into_iter().collect()
 }
 
 /// The swarm knows only the ports of services.

@@ -1,6 +1,5 @@
 //! Prepares the volumes with `share:` for a deployment: asks their servers for versions, and makes their first copies.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use skep_agent::host::Fault;
@@ -17,7 +16,6 @@ use skep_stack::login::Logins;
 use skep_stack::plan::ServiceChange;
 use skep_stack::share_volumes::{self, Versions};
 use skep_view::report::{Level, finding};
-use tokio::time::timeout;
 
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
@@ -82,15 +80,9 @@ pub(super) async fn copy(
     for node in nodes {
         // The outer fault is that of the connection.
         let on_node = async |session: &HostSession| Ok(copy_on(session, first, logins).await);
-        let mut copying = pin!(connections.on_nodes(|name| name == node, on_node));
-        let mut answers = match timeout(SILENCE, &mut copying).await {
-            Ok(answers) => answers,
-            Err(_) => {
-                run.note(&format!("{service}: {node} prepares the volume at {target} on its share"));
-                copying.await
-            }
-        };
-        let Some((_, Ok(copied))) = answers.pop() else { continue };
+        let copying = connections.on_nodes(|name| name == node, on_node);
+        let note = format!("{service}: {node} prepares the volume at {target} on its share");
+        let Some((_, Ok(copied))) = run.note_if_slow(SILENCE, &note, copying).await.pop() else { continue };
         let broken_off = |fault| {
             let message = format!(
                 "{service}: cannot copy the image's {target} to its share: {fault}; no service was changed"

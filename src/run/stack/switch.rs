@@ -10,6 +10,7 @@ use skep_engine::{Api, Error};
 use skep_event::{Command, Event};
 use skep_exec::apply::millis;
 use skep_exec::apply::stack::Manager;
+use skep_exec::fleet::HostSession;
 use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask, replaced_by_other_stack};
 use skep_gate::{Allowed, Decision, Origin, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
@@ -292,8 +293,9 @@ async fn on_each(
         });
         done
     };
-    let all = async |node: &NodeName, api: &Api| {
-        let own = containers.iter().filter(|old| old.node == *node).map(|old| one(api.apart(), old));
+    let all = async |session: &HostSession, api: &Api| {
+        let own =
+            containers.iter().filter(|old| old.node == *session.node()).map(|old| one(api.apart(), old));
         stream::iter(own)
             .buffer_unordered(AT_ONCE)
             .collect::<Vec<_>>()
@@ -308,15 +310,10 @@ async fn on_each(
 pub(super) async fn on_nodes<T>(
     connections: Connections<'_>,
     containers: &[OldContainer],
-    ask: impl AsyncFn(&NodeName, &Api) -> Result<T, Error>,
+    ask: impl AsyncFn(&HostSession, &Api) -> Result<T, Error>,
 ) -> Result<BTreeMap<NodeName, T>, Failure> {
     let nodes = BTreeSet::from_iter(containers.iter().map(|old| &old.node));
-    let answers = Box::pin(ask_engines(
-        connections,
-        |node| nodes.contains(node),
-        async |session, api| ask(session.node(), api).await,
-    ))
-    .await;
+    let answers = Box::pin(ask_engines(connections, |node| nodes.contains(node), ask)).await;
     if let Some(node) = nodes.iter().find(|node| !answers.contains_key(**node)) {
         return Err(Failure::failed(format!("the inventory has no node {node}")));
     }

@@ -53,9 +53,6 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     absent::write(flow.connections(), away::all(view), Absent::of(view).loss.filter(is_open)).await;
     let members =
         flow.run.nodes(|node| matches!(view.membership().standing(node), NodeStanding::Member { .. }));
-    old_machines::change(flow.connections(), |known| {
-        known.retain(|old| members.iter().all(|node| !old.is_at(node)))
-    })
-    .await;
+    old_machines::forget(flow.connections(), &members).await;
     Outcome::of(went_well)
 }

@@ -71,9 +71,7 @@ async fn carry_out(run: &Run<'_>, plan: &Plan, fleet: &mut Fleet) -> io::Result<
     for (step, (_, Step { node, action })) in plan.steps().enumerate() {
         (run.sink)(Event::StepStarted { node: node.clone(), phase, step, title: action.describe().title });
         // A host that accepts a key already has an agent. Its session ends before the first login.
-        if let Some(session) = fleet.sessions.remove(node) {
-            session.finish().await;
-        }
+        fleet.disconnect(node).await;
         fleet.hosts.remove(node);
         fleet.fresh.remove(node);
         places.insert(node, step);

@@ -1,14 +1,13 @@
 //! Offers the first login for freshly flashed boards that have no `first_login`, and writes that key into the inventory.
 
-use std::pin::pin;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use skep_agent::host::Fault;
 use skep_agent::resource::Progress;
 use skep_base::words::list;
 use skep_event::Event;
+use skep_exec::fleet::HostSession;
 use skep_inventory::edit::{HostName, add_first_login};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::open_hosts::{self, OpenHost, PasswordLogin, needs_keys};
@@ -133,20 +132,14 @@ fn question(run: &Run<'_>, boards: &[OpenHost<'_>]) -> String {
 
 /// skep may have recorded the host key of the image, which the first boot replaces. Returns the faults.
 async fn record_own_host_keys(Workflow { run, fleet, .. }: &Workflow<'_>, nodes: &[NodeName]) -> Vec<Fault> {
-    let sessions = fleet.sessions.iter().filter(|(node, _)| nodes.contains(node));
-    let record = sessions.map(|(node, session)| async move {
+    let record = async |node: &NodeName, session: &HostSession| {
         let progress = Progress::text("checking that the first boot is over");
         (run.sink)(Event::StepProgress { node: node.clone(), progress });
         session.record_own_host_keys().await
-    });
-    let mut record = pin!(join_all(record));
-    let results = match tokio::time::timeout(Duration::from_secs(2), &mut record).await {
-        Ok(results) => results,
-        Err(_) => {
-            // The lines of these nodes have ended, so they show no progress.
-            run.note("waiting up to five minutes for the end of the first boot, which makes new host keys");
-            record.await
-        }
     };
-    results.into_iter().filter_map(Result::err).collect()
+    let recording = fleet.on_sessions(|node| nodes.contains(node), record);
+    // The lines of these nodes have ended, so they show no progress.
+    let note = "waiting up to five minutes for the end of the first boot, which makes new host keys";
+    let results = run.note_if_slow(Duration::from_secs(2), note, recording).await;
+    results.into_iter().filter_map(|(_, result)| result.err()).collect()
 }

@@ -40,11 +40,7 @@ pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
         flow.run.print_failure(&failure);
         return Outcome::FAILED;
     }
-    let added = flow.run.nodes(|node| nodes.contains(node));
-    old_machines::change(flow.connections(), |known| {
-        known.retain(|old| added.iter().all(|node| !old.is_at(node)))
-    })
-    .await;
+    old_machines::forget(flow.connections(), &flow.run.nodes(|node| nodes.contains(node))).await;
     flow.look_again().await;
     Outcome::Done
 }

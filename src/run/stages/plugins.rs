@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::join_all;
 use serde_json::Value;
 use skep_base::fetch::engine_help;
 use skep_base::words::list;
@@ -71,14 +70,12 @@ async fn differences(connections: Connections<'_>) -> Option<Plan> {
     let is_ready = |name: &NodeName| {
         run.choices.includes(name) && fleet.hosts.get(name).and_then(Host::engine).is_some()
     };
-    let sessions: Vec<_> = fleet.sessions.iter().filter(|(name, _)| is_ready(name)).collect();
-    let looks = sessions.iter().map(|(name, session)| async {
-        let architecture = fleet.hosts[*name].facts.system.architecture.clone();
-        ((*name).clone(), look(run, session, architecture).await)
-    });
+    let read = async |name: &NodeName, session: &HostSession| {
+        look(run, session, fleet.hosts[name].facts.system.architecture.clone()).await
+    };
     let mut plan = Plan::default();
     let mut changes = Vec::new();
-    for (name, seen) in join_all(looks).await {
+    for (name, seen) in fleet.on_sessions(is_ready, read).await {
         match seen {
             Ok(seen) => compare(run, &name, &seen, &mut changes, &mut plan),
             Err(cause) => plan.problems.push(Finding::of(
@@ -88,7 +85,7 @@ async fn differences(connections: Connections<'_>) -> Option<Plan> {
             )),
         }
     }
-    if let Some((_, session)) = sessions.first() {
+    if let Some((_, session)) = fleet.sessions.iter().find(|(name, _)| is_ready(name)) {
         add_rights(session, &mut changes, &mut plan).await;
     }
     for (node, name) in taken_out {

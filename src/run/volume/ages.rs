@@ -24,8 +24,7 @@ pub(in crate::run) async fn print_restored(connections: Connections<'_>, plan: &
         State::parse(&session.output_of(&format!("cat {}", state_file(0)), MOST_PRINTED).await?)
     };
     let now = jiff::Timestamp::now().as_second().unsigned_abs();
-    for (node, state) in connections.on_nodes(restores, read).await {
-        let Some(state) = connections.note(&node, "the age of the restored data", state) else { continue };
+    for (node, state) in connections.answers("the age of the restored data", restores, read).await {
         for (name, entry) in state.volumes.iter().filter(|(_, entry)| is_from_backup(entry)) {
             if let Some(last) = &entry.backup {
                 connections.run.note(&format!("{node} has {name} from a backup that is {}", age(last, now)));

@@ -66,10 +66,7 @@ async fn find(flow: &Workflow<'_>, catalog: &Catalog) -> (BTreeMap<NodeName, Vec
     let request = Request(removal::folders(catalog));
     let list = async |session: &HostSession| session.call(&request).await.flatten();
     let is_asked = |node: &NodeName| flow.run.choices.includes(node) && catalog.volumes.contains_key(node);
-    let mut found = BTreeMap::new();
-    for (node, answer) in flow.connections().on_nodes(is_asked, list).await {
-        found.extend(flow.connections().note(&node, "the old copies", answer).map(|all| (node, all)));
-    }
+    let found = BTreeMap::from_iter(flow.connections().answers("the old copies", is_asked, list).await);
     let view = flow.view();
     let unread = view.chosen().map(|node| &node.name).filter(|node| !found.contains_key(*node));
     let warning = |node| {

@@ -52,9 +52,9 @@ async fn obstacles(
             continue;
         };
         let ask = async |session: &HostSession| lacks(session, project).await;
-        for (node, answer) in connections.on_nodes(|node| node == successor, ask).await {
-            for cause in connections.note(&node, &format!("that {name} can run"), answer).unwrap_or_default()
-            {
+        let what = format!("that {name} can run");
+        for (node, causes) in connections.answers(&what, |node| node == successor, ask).await {
+            for cause in causes {
                 let help = format!("change that on {node} first, or choose another node with `--to`");
                 all.push(Finding::warning(format!("{name} cannot start on {node}: {cause}")).remedy(help));
             }
