@@ -257,8 +257,16 @@ impl<'a> Run<'a> {
         tokio::select! {
             // A stop ends the question for a password, which would look like a refused login.
             biased;
-            () = self.stop.asked() => Err(Failure::failed("stopped before anything was changed")),
+            () = self.stop.asked() => Err(Failure::stopped()),
             fleet = self.look(lock) => fleet,
+        }
+    }
+
+    /// Does `work`. None if the user asks to stop before its end.
+    async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            done = work => Some(done),
+            () = self.stop.asked() => None,
         }
     }
 

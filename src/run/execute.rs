@@ -117,8 +117,7 @@ async fn steps_unless_stopped(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> 
     let before = match Box::pin(prepare(connections, plan)).await {
         Ok(before) => before,
         Err(failure) => {
-            run.print_failure(&failure);
-            flow.halt = Some(Halt::Failed);
+            flow.fail(&failure);
             return false;
         }
     };

@@ -37,6 +37,21 @@ impl Failure {
         Self::new(exit::USAGE, message)
     }
 
+    /// The user has asked to stop before the first change.
+    pub(crate) fn stopped() -> Self {
+        Self::failed("stopped before anything was changed")
+    }
+
+    /// The command would not be safe for the cluster.
+    pub(crate) fn refused(message: impl ToString) -> Self {
+        Self::new(exit::REFUSED, message)
+    }
+
+    /// A host that the command needs does not answer.
+    pub(crate) fn unreachable(message: impl ToString) -> Self {
+        Self::new(exit::UNREACHABLE, message)
+    }
+
     /// A failure that is printed as it is.
     pub(crate) fn told(code: u8, text: String) -> Self {
         Self { code, report: Report::Formatted(text) }

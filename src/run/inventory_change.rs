@@ -10,10 +10,10 @@ use skep_inventory::{Inventory, Surroundings};
 use skep_plan::cluster::revisions::FileState;
 use skep_plan::cluster::{Finding, quorum};
 
+use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::nodes::history;
 use crate::run::options::Common;
-use crate::run::{Run, exit};
 
 /// The inventory file as a run follows it.
 pub(crate) struct InventoryFile<'a> {
@@ -61,7 +61,7 @@ impl<'a> InventoryChange<'a> {
         let text = edit(path, &before).map_err(Failure::usage)?;
         let usage = Failure::usage;
         let inventory = skep_inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?.inventory;
-        let refusal = |finding: Finding| Failure::new(exit::REFUSED, &finding.message).help(finding.help());
+        let refusal = |finding: Finding| Failure::refused(&finding.message).help(finding.help());
         quorum::check_inventory(&at_present_lines(&inventory, path, &before)).map_err(refusal)?;
         Ok(Self { path, text, before, command: Command::Up, note: String::new(), inventory })
     }

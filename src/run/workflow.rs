@@ -162,6 +162,17 @@ impl<'a> Workflow<'a> {
         }
     }
 
+    /// Refuses the run for one reason.
+    pub(crate) fn refuse(&mut self, refusal: Finding) {
+        self.show(&Plan::refused(vec![refusal]));
+    }
+
+    /// Prints a failure. No further plan is executed.
+    pub(crate) fn fail(&mut self, failure: &Failure) {
+        self.run.print_failure(failure);
+        self.halt = Some(Halt::Failed);
+    }
+
     /// Shows a plan and asks. Returns the plan if it may be executed.
     pub(crate) fn agree(&mut self, question: &str, decision: Decision<Plan>) -> Option<Allowed<Plan>> {
         self.show(decision.plan());

@@ -9,7 +9,6 @@ use skep_plan::checks::due::Check;
 use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::cluster::{Finding, Severity};
 use skep_plan::plan::Plan;
-use skep_view::report::{Level, finding};
 
 use super::{due, probes};
 use crate::run::nodes::connections::Connections;
@@ -66,7 +65,7 @@ pub(crate) async fn use_changed(flow: &mut Workflow<'_>, changed: &BTreeSet<Stri
     let last = Check::Shares.last_findings(&view);
     let has_result = !errors.is_empty() || !last.iter().flat_map(|failure| &failure.nodes).any(lacks_a_try);
     for warning in unmounted.iter().chain(&warnings) {
-        flow.run.note(&finding(Level::Warning, warning, flow.run.common.printer().stderr()));
+        flow.run.warn(warning);
     }
     if has_result {
         due::note(flow, Check::Shares, &errors);

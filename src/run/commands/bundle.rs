@@ -34,10 +34,8 @@ pub(crate) async fn write(common: &Common, path: &Path) -> Result<u8, Failure> {
     let stacks = stack::read_wanted(&Common { limit: Vec::new(), ..common.clone() }, &inventory)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Bundle)?;
     let flow = Workflow::open(run, true).await?;
-    let written = tokio::select! {
-        written = collect(flow.connections(), &stacks, path) => written,
-        () = flow.run.stop.asked() => Err(Failure::failed("stopped; no bundle was written")),
-    };
+    let written = flow.run.unless_stopped(collect(flow.connections(), &stacks, path)).await;
+    let written = written.unwrap_or_else(|| Err(Failure::failed("stopped; no bundle was written")));
     // Without the run locks, the folders are those of another run.
     if !flow.fleet.busy {
         join_all(flow.fleet.sessions.values().map(clean_up)).await;
@@ -92,16 +90,14 @@ async fn packages<'f>(connections: Connections<'f>) -> Result<(BTreeSet<&'f str>
     let (present, absent): (Vec<_>, Vec<_>) =
         view.chosen().partition(|node| fleet.sessions.contains_key(&node.name));
     if fleet.busy {
-        return Err(Failure::new(exit::REFUSED, "another run of skep works on the nodes")
-            .help("wait until it has ended"));
+        return Err(
+            Failure::refused("another run of skep works on the nodes").help("wait until it has ended")
+        );
     }
     if present.is_empty() {
         let cause = fleet.unreachable.values().next().map(|fault| format!(": {fault}")).unwrap_or_default();
-        return Err(Failure::new(
-            exit::UNREACHABLE,
-            format!("skep needs a node to choose the packages{cause}"),
-        )
-        .help("one node of each system and architecture is enough; it needs no internet connection"));
+        return Err(Failure::unreachable(format!("skep needs a node to choose the packages{cause}"))
+            .help("one node of each system and architecture is enough; it needs no internet connection"));
     }
     let names: Vec<_> = present.iter().map(|node| &node.name).collect();
     let title = format!("downloading the packages of {}", list(&names));

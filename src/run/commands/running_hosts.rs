@@ -13,9 +13,9 @@ use skep_plan::cluster::{Finding, Host};
 use skep_ssh::Identities;
 use skep_view::report::{Level, finding};
 
+use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::{Run, exit};
 
 /// Reads hosts, and asks only once for each password.
 struct Reader<'a> {
@@ -70,7 +70,7 @@ impl Reader<'_> {
     async fn one(&mut self, login: &HostArg) -> Result<Host, Failure> {
         self.read(&[Member { name: node_name(&login.host), login: login.clone(), record: None }]).await?;
         self.hosts[&login.host].clone().map_err(|fault| {
-            Failure::new(exit::UNREACHABLE, &fault)
+            Failure::unreachable(&fault)
                 .help(fault.help.as_deref().unwrap_or("check the address, the user and your key"))
         })
     }

@@ -8,7 +8,7 @@ use skep_plan::cluster::{Finding, Holdings};
 use skep_plan::plan::undo::{self, PastRun};
 use skep_view::report::Cue;
 
-use crate::run::exit::{self, Halt};
+use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::options::Common;
@@ -108,11 +108,8 @@ fn sought(common: &Common, name: &str) -> Result<Record, Failure> {
 fn check(record: &Record, inventory: &Inventory) -> Result<(), Failure> {
     let id = &record.id;
     if record.alive {
-        let failure = Failure::new(
-            exit::REFUSED,
-            format!("the run {id} is still going on, so it cannot be undone yet"),
-        );
-        return Err(failure.help("wait until it has ended, or stop it with Ctrl-C"));
+        let message = format!("the run {id} is still going on, so it cannot be undone yet");
+        return Err(Failure::refused(message).help("wait until it has ended, or stop it with Ctrl-C"));
     }
     let Some(Event::Started { cluster, inventory: path, .. }) = record.started() else {
         let message = format!("the journal of {id} lacks its beginning, so the run cannot be undone");

@@ -71,9 +71,6 @@ impl<'a> Watched<'a> {
             }
             Ok(true)
         };
-        tokio::select! {
-            read = read => read,
-            () = run.stop.asked() => Ok(false),
-        }
+        run.unless_stopped(read).await.unwrap_or(Ok(false))
     }
 }

@@ -8,7 +8,6 @@ use skep_inventory::model::NodeName;
 use skep_stack::image_needs::{Need, Needs};
 use skep_stack::login::Logins;
 use skep_stack::plan::StackPlan;
-use skep_view::report::{Level, finding};
 
 use super::pull;
 use super::transfer;
@@ -26,15 +25,11 @@ pub(crate) async fn ensure(
 ) -> Result<(), Failure> {
     let logins = Logins::of_environment();
     let mut shown = StackPlan::of("*");
-    let printer = connections.run.common.printer();
     let transfers = Box::pin(transfer::plan(connections, manager, needs, &logins, &mut shown)).await;
     if let Some(problem) = shown.problems.first() {
         return Err(Failure::failed(&problem.message).help(problem.help()));
     }
-    shown
-        .warnings
-        .iter()
-        .for_each(|warning| connections.run.note(&finding(Level::Warning, warning, printer.stderr())));
+    shown.warnings.iter().for_each(|warning| connections.run.warn(warning));
     Box::pin(pull::carry_out(connections, &transfers, true)).await
 }
 

@@ -15,7 +15,6 @@ use skep_inventory::model::NodeName;
 use skep_stack::image_needs::Need;
 use skep_stack::login::Logins;
 use skep_stack::plan::advice;
-use skep_view::report::{Level, finding};
 
 use super::free;
 use super::transfer::Transfer;
@@ -66,10 +65,9 @@ pub(crate) async fn carry_out(
         }
         Ok(faults)
     };
-    let results: BTreeMap<_, _> = tokio::select! {
-        results = connections.on_nodes(|node| !of(node).is_empty(), give_all) => results.into_iter().collect(),
-        () = connections.run.stop.asked() => return Err(Failure::failed("the run was stopped")),
-    };
+    let giving = connections.on_nodes(|node| !of(node).is_empty(), give_all);
+    let results = connections.run.unless_stopped(giving).await;
+    let results = BTreeMap::from_iter(results.ok_or_else(|| Failure::failed("the run was stopped"))?);
     for transfer in transfers {
         let fault_of = |node: &NodeName| match results.get(node) {
             Some(Ok(faults)) => faults.get(&transfer.shown.image).cloned(),
@@ -101,7 +99,7 @@ fn judge(run: &Run<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> R
     if required.is_some() || (is_nowhere && !transfer.may_pull) {
         return Err(Failure::failed(message).help(help));
     }
-    run.note(&finding(Level::Warning, &advice(message, help), run.common.printer().stderr()));
+    run.warn(&advice(message, help));
     Ok(())
 }
 

@@ -36,10 +36,8 @@ pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) ->
     let inventory = load_without_files(common)?;
     let image = checked(name)?;
     let (flow, manager, observed) = Workflow::begin_on_swarm(common, &inventory, Command::ImagePush).await?;
-    let pushed = tokio::select! {
-        pushed = read(&flow.run, &image, archive) => pushed?,
-        () = flow.run.stop.asked() => return Err(Failure::failed("stopped before anything was changed")),
-    };
+    let pushed =
+        flow.run.unless_stopped(read(&flow.run, &image, archive)).await.ok_or_else(Failure::stopped)??;
     let (transfer, code) = plan(flow.connections(), &pushed, &observed).await?;
     let is_known = pushed::find(&observed, name).is_some_and(|(_, known)| known == pushed);
     let printer = common.printer();

@@ -15,7 +15,7 @@ use skep_plan::plan::swarm::{SwarmAction, old_inventory, outsiders};
 use skep_plan::plan::undo::PastAction;
 
 use crate::run::failure::Failure;
-use crate::run::{Fleet, Run, exit};
+use crate::run::{Fleet, Run};
 
 impl Run<'_> {
     /// Reads the parts of the history that matter for these hosts. A healthy swarm needs no journal.
@@ -41,7 +41,7 @@ impl Run<'_> {
         let Some(file) = &self.file.state else { return Ok(()) };
         match old_inventory::older(self.inventory, file, revisions) {
             Some(refusal) if !self.common.trust_inventory => {
-                Err(Failure::new(exit::REFUSED, &refusal.message).help(refusal.help()))
+                Err(Failure::refused(&refusal.message).help(refusal.help()))
             }
             _ => Ok(()),
         }
@@ -55,12 +55,9 @@ impl Run<'_> {
             Revisions::of(&roster.cluster).label_after(inventory, file, &self.owner.who, Timestamp::now());
         let Some(label) = label.filter(|_| old_inventory::doubt(&view).is_none()) else { return };
         let labelled = apply::label_swarm(&fleet.sessions, &roster.cluster.id, REVISIONS_LABEL, &label);
-        tokio::select! {
-            labelled = labelled => if let Err(fault) = labelled {
-                let cause = format!("the next run notes this inventory in the swarm: {fault}");
-                (self.sink)(Event::Retrying { node: roster.via.clone(), cause });
-            },
-            () = self.stop.asked() => {}
+        if let Some(Err(fault)) = self.unless_stopped(labelled).await {
+            let cause = format!("the next run notes this inventory in the swarm: {fault}");
+            (self.sink)(Event::Retrying { node: roster.via.clone(), cause });
         }
     }
 }

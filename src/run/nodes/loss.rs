@@ -13,7 +13,6 @@ use skep_plan::cluster::ClusterView;
 
 use super::absent;
 use super::connections::Connections;
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::{Caller, Common};
 
@@ -45,7 +44,7 @@ pub(crate) fn unfinished(common: &Common, view: &ClusterView<'_>) -> Result<Loss
 
 /// Fails if something is open.
 pub(crate) fn refuse(loss: &Loss) -> Result<(), Failure> {
-    loss.finding().map_or(Ok(()), |open| Err(Failure::new(exit::REFUSED, &open.message).help(open.help())))
+    loss.finding().map_or(Ok(()), |open| Err(Failure::refused(&open.message).help(open.help())))
 }
 
 pub(crate) async fn save(connections: Connections<'_>, loss: &Loss) -> Result<(), Failure> {

@@ -15,7 +15,7 @@ use skep_plan::cluster::REVISIONS_LABEL;
 use skep_plan::cluster::revisions::Revisions;
 
 use crate::run::failure::Failure;
-use crate::run::{Fleet, Run, exit};
+use crate::run::{Fleet, Run};
 
 /// How long a manager may take before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_secs(2);
@@ -28,19 +28,14 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Swar
     let in_turn = |(node, place)| tokio::time::sleep(HEAD_START * place).then(move |()| one(run, node));
     let mut tries: FuturesUnordered<_> = managers.into_iter().zip(0_u32..).map(in_turn).collect();
     let mut faults: Vec<Fault> = Vec::new();
-    loop {
-        let next = tokio::select! {
-            next = tries.next() => next,
-            () = run.stop.asked() => return Err(Failure::failed("stopped before anything was changed")),
-        };
-        match next {
-            Some(Ok(found)) => return Ok(found),
-            Some(Err(fault)) => faults.push(fault),
-            None => break,
+    while let Some(tried) = run.unless_stopped(tries.next()).await.ok_or_else(Failure::stopped)? {
+        match tried {
+            Ok(found) => return Ok(found),
+            Err(fault) => faults.push(fault),
         }
     }
     let failure = match faults.first() {
-        Some(fault) => Failure::new(exit::UNREACHABLE, format!("no manager can be asked: {fault}")),
+        Some(fault) => Failure::unreachable(format!("no manager can be asked: {fault}")),
         None => Failure::usage("the inventory names no manager"),
     };
     let help = faults.first().and_then(|fault| fault.help.as_deref());

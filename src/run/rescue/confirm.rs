@@ -10,7 +10,6 @@ use skep_plan::checks::member_settings::MemberSettings;
 use skep_plan::cluster::quorum::quorum;
 use skep_plan::cluster::{Finding, join, waits};
 use skep_plan::loss::swarm::{managers_left, still_counted};
-use skep_plan::plan::Plan;
 use skep_wait::Wait;
 
 use crate::run::failure::Failure;
@@ -55,11 +54,7 @@ pub(super) async fn await_swarm(flow: &mut Workflow<'_>) {
             "{} does not answer skep, but may still work in the swarm, with newer data than any copy",
             join(&working)
         );
-        flow.show(&Plan::refused(vec![Finding::new(
-            &[],
-            message,
-            "bring its SSH login back, or switch it off",
-        )]));
+        flow.refuse(Finding::new(&[], message, "bring its SSH login back, or switch it off"));
     }
 }
 

@@ -71,7 +71,7 @@ impl Leader {
                     .map_or(Self::NewSwarm, |backup| Self::Restore(backup.into()))
             }
             Err(refusal) => {
-                flow.show(&Plan::refused(vec![refusal]));
+                flow.refuse(refusal);
                 return Ok(None);
             }
         };

@@ -18,7 +18,6 @@ use skep_inventory::sharing;
 use skep_plan::absent::{Absent, Loss};
 use skep_plan::cluster::{Finding, join};
 use skep_plan::loss::swarm;
-use skep_plan::plan::Plan;
 use skep_plan::plan::backup::has_target;
 use skep_plan::plan::swarm::old_inventory;
 use skep_view::report::Cue;
@@ -149,7 +148,7 @@ async fn give_up(
     }))
     .await;
     if let Err(refusal) = check(flow, &catalog) {
-        flow.show(&Plan::refused(vec![refusal]));
+        flow.refuse(refusal);
         return Ok(None);
     }
     lost_work::note(flow.connections(), &catalog.swarm, loss);
@@ -159,7 +158,7 @@ async fn give_up(
     let (reassignment, obstacles) = match Box::pin(chosen).await {
         Ok(chosen) => chosen,
         Err(refusal) => {
-            flow.show(&Plan::refused(vec![refusal]));
+            flow.refuse(refusal);
             return Ok(None);
         }
     };

@@ -13,6 +13,7 @@ use skep_plan::plan::swarm::replacement;
 use skep_volumes::lost_data::LostData;
 
 use super::lost_work::{self, LostProjects};
+use crate::run::Run;
 use crate::run::commands::node_edit;
 use crate::run::driver::Request;
 use crate::run::failure::Failure;
@@ -23,7 +24,6 @@ use crate::run::policy::{Deploys, Policy};
 use crate::run::stack::compose::saved::SavedVersions;
 use crate::run::volume::catalog;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit};
 
 /// Gives a node the address of another machine, then sets that machine up. The swarm still has the record of the old one,
 /// which must be down, and from which the new one gets its labels.
@@ -138,5 +138,5 @@ async fn check_only_node_is_off(common: &Common, old: &Inventory, new: &str) -> 
     let (name, address) = (&node.name, &node.address);
     let help = "to move the swarm, run `skep swarm backup`, switch the old machine off, give the new one its address, \
                 and run `skep swarm restore FILE`";
-    Err(Failure::new(exit::REFUSED, format!("{name} is still on at {address}, and has the swarm")).help(help))
+    Err(Failure::refused(format!("{name} is still on at {address}, and has the swarm")).help(help))
 }

@@ -58,7 +58,7 @@ pub(crate) async fn run(
         })?;
     }
     if let Some(refusal) = take_over::refusal(&catalog, lost, answers) {
-        flow.show(&Plan::refused(vec![refusal]));
+        flow.refuse(refusal);
         return Ok(flow.end().await);
     }
     let (mut plan, parts) = restore::plans(&catalog, wanted, chosen);

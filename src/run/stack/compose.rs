@@ -22,7 +22,6 @@ use skep_gate::project::ProjectChange;
 use skep_inventory::model::NodeName;
 use skep_stack::compose;
 
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 
@@ -35,7 +34,7 @@ pub(crate) async fn on_node<T>(
     let reached = async |session: &HostSession| Ok(Box::pin(work(session)).await);
     match Box::pin(connections.on_nodes(|own| own == node, reached)).await.pop() {
         Some((_, Ok(done))) => Ok(done?),
-        Some((_, Err(fault))) => Err(Failure::new(exit::UNREACHABLE, &fault).help("see `skep status`")),
+        Some((_, Err(fault))) => Err(Failure::unreachable(&fault).help("see `skep status`")),
         None => Err(Failure::usage(format!("the inventory has no node {node}"))),
     }
 }

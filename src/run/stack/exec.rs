@@ -64,7 +64,7 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
     if session.node().0 != node {
         let unknown = || Failure::failed(format!("the task runs on {node}, which is not in the inventory"));
         let other = manager::session(&run, inventory.node(&node.into()).ok_or_else(unknown)?).await;
-        session = other.map_err(|fault| Failure::new(exit::UNREACHABLE, fault))?;
+        session = other.map_err(Failure::unreachable)?;
     }
     until_stopped(&run, &session, task.container_id().unwrap_or_default(), arguments).await
 }
@@ -111,10 +111,7 @@ async fn until_stopped(
     arguments: &Exec,
 ) -> Result<u8, Failure> {
     let api = Api::new(session.dialer(SOCKET));
-    tokio::select! {
-        code = attach(&api, container, arguments) => code,
-        () = run.stop.asked() => Ok(exit::INTERRUPTED),
-    }
+    run.unless_stopped(attach(&api, container, arguments)).await.unwrap_or(Ok(exit::INTERRUPTED))
 }
 
 /// A task with a container, and its node. One that is not healthy yet is the last choice.

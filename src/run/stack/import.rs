@@ -166,11 +166,10 @@ impl<'a> Importer<'a> {
         match (&found[..], faults.into_iter().next()) {
             ([project], _) => Box::pin(self.of_containers(project, wanted)).await,
             ([], _) if lone_services(&self.swarm).contains(&name) => Err(lone_service(name)),
-            ([], Some((node, fault))) => Err(Failure::new(
-                exit::UNREACHABLE,
-                format!("{name} may be on {node}, which does not answer: {fault}"),
-            )
-            .help("see `skep status`")),
+            ([], Some((node, fault))) => {
+                Err(Failure::unreachable(format!("{name} may be on {node}, which does not answer: {fault}"))
+                    .help("see `skep status`"))
+            }
             ([], None) => {
                 Err(Failure::usage(format!("no stack, Compose project or container `{name}` runs"))
                     .help("`skep stack import` lists them"))
@@ -201,14 +200,8 @@ impl<'a> Importer<'a> {
         };
         let (engines, faults) = containers::read(self.flow.connections(), is_asked, Changes::OfAll).await;
         for (node, fault) in faults {
-            self.report(
-                Level::Warning,
-                &[Finding::warning_of(
-                    &node,
-                    format!("its containers are not known: {fault}"),
-                    "see `skep status`",
-                )],
-            );
+            let message = format!("its containers are not known: {fault}");
+            self.flow.run.warn(&Finding::warning_of(&node, message, "see `skep status`"));
         }
         let replaced = Replaced::read(self.inventory(), &self.swarm);
         let mut left = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(self.inventory())));
@@ -234,7 +227,8 @@ impl<'a> Importer<'a> {
                 "{name} is a stack of the swarm, and `--compose` is for containers"
             )));
         }
-        let imported = import(name, &self.swarm).map_err(|it| refused(it.message.clone()).help(it.help()))?;
+        let imported =
+            import(name, &self.swarm).map_err(|it| Failure::refused(&it.message).help(it.help()))?;
         self.record(name, &imported, wanted.into).await
     }
 
@@ -264,11 +258,13 @@ impl<'a> Importer<'a> {
         self.refuse_obstacles(name, &project.obstacles(), "with `--compose`, skep takes it as it is")?;
         let is_member = self.swarm.members.iter().any(|member| member.inventory_name() == Some(&node.0));
         let (Some(manager), true) = (&self.manager, is_member) else {
-            return Err(refused(format!("{name} runs on {node}, which skep has not made a member yet"))
-                .help("run `skep up` first; or take it as it is, with `--compose`"));
+            let message = format!("{name} runs on {node}, which skep has not made a member yet");
+            return Err(
+                Failure::refused(message).help("run `skep up` first; or take it as it is, with `--compose`")
+            );
         };
         if of_stack(&self.swarm.services, stack).next().is_some() {
-            return Err(refused(format!("the swarm has a stack {stack} already"))
+            return Err(Failure::refused(format!("the swarm has a stack {stack} already"))
                 .help("choose another name with `--as STACK`"));
         }
         let registries = &stack::images(manager, &project.images(), &Logins::of_environment()).await;
@@ -301,8 +297,9 @@ impl<'a> Importer<'a> {
         {
             Ok(imported) => imported,
             Err(obstacles) => {
-                self.report(Level::Error, &obstacles);
-                return Err(refused(format!("{name} cannot be imported, and keeps running as it is")));
+                self.print_obstacles(&obstacles);
+                let message = format!("{name} cannot be imported, and keeps running as it is");
+                return Err(Failure::refused(message));
             }
         };
         imported.needs = project
@@ -335,18 +332,15 @@ impl<'a> Importer<'a> {
         if obstacles.is_empty() {
             return Ok(());
         }
-        self.report(Level::Error, obstacles);
-        Err(refused(format!("the swarm cannot run {name}, which keeps running as it is")).help(help))
+        self.print_obstacles(obstacles);
+        Err(Failure::refused(format!("the swarm cannot run {name}, which keeps running as it is")).help(help))
     }
 
-    fn report(&self, level: Level, findings: &[Finding]) {
+    /// Prints why containers cannot be imported. `--quiet` leaves these lines out.
+    fn print_obstacles(&self, obstacles: &[Finding]) {
         let run = &self.flow.run;
-        findings.iter().for_each(|one| run.note(&finding(level, one, run.common.printer().stderr())));
+        obstacles.iter().for_each(|one| run.note(&finding(Level::Error, one, run.common.printer().stderr())));
     }
-}
-
-fn refused(message: String) -> Failure {
-    Failure::new(exit::REFUSED, message)
 }
 
 fn name_refused(project: &Project<'_>) -> Failure {
@@ -355,11 +349,12 @@ fn name_refused(project: &Project<'_>) -> Failure {
     let command =
         format!("skep stack import {name} --from {node} --as {}", plain_name(&format!("{name}-{node}")));
     if project.is_single() {
-        return refused(format!("another stack has the name of {name} on {node}"))
+        return Failure::refused(format!("another stack has the name of {name} on {node}"))
             .help(format!("run `{command} --compose`"));
     }
-    refused(format!("with Compose, {name} on {node} keeps its name, and each stack needs a name of its own"))
-        .help(format!("the swarm can run it under another name: `{command} --swarm`"))
+    let message =
+        format!("with Compose, {name} on {node} keeps its name, and each stack needs a name of its own");
+    Failure::refused(message).help(format!("the swarm can run it under another name: `{command} --swarm`"))
 }
 
 fn lone_service(name: &str) -> Failure {
@@ -367,6 +362,5 @@ fn lone_service(name: &str) -> Failure {
         "{name} is a service outside any stack. In a stack it would be named `STACK_{name}`, and a swarm cannot rename a \
          service: it would be removed and created again, so its tasks would restart and its logs would be lost"
     );
-    Failure::new(exit::REFUSED, message)
-        .help("skep does not import such a service, and leaves it running as it is")
+    Failure::refused(message).help("skep does not import such a service, and leaves it running as it is")
 }

@@ -100,11 +100,7 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
         lines.iter().for_each(|line| printer.result(&shown(line, arguments, &observed, &printer)))
     };
     let ended = loop {
-        let next = tokio::select! {
-            next = merged.next() => next,
-            () = run.stop.asked() => Next::End(Ok(())),
-        };
-        match next {
+        match run.unless_stopped(merged.next()).await.unwrap_or(Next::End(Ok(()))) {
             Next::Lines => print(merged.take()),
             Next::Note(note) => printer.note(&printable(&note)),
             Next::End(ended) => break ended,
@@ -147,10 +143,8 @@ async fn print_project(
         Compose::new(session, project.name).logs(&keys, range, take).await?;
         Ok(lines)
     };
-    let mut lines = tokio::select! {
-        lines = on_node(connections, project.node, read) => lines?,
-        () = connections.run.stop.asked() => return Ok(()),
-    };
+    let lines = connections.run.unless_stopped(on_node(connections, project.node, read)).await;
+    let mut lines = lines.transpose()?.unwrap_or_default();
     lines.sort_by_key(|line| line.at);
     lines.into_iter().for_each(print);
     Ok(())

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use skep_base::atomic;
 use skep_import::stack::File;
 
-use crate::run::exit;
 use crate::run::failure::Failure;
 
 /// A folder that goes again when this is dropped, unless it is kept or was there before.
@@ -49,7 +48,7 @@ pub(super) fn write(
     let created = [folder].into_iter().chain(above).map(Path::to_owned).collect();
     create(folder, files, links).map_err(|error| match error.kind() {
         io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::AlreadyExists | io::ErrorKind::NotADirectory => {
-            Failure::new(exit::REFUSED, format!("{} exists, and skep overwrites no file", folder.display()))
+            Failure::refused(format!("{} exists, and skep overwrites no file", folder.display()))
                 .help("if it is from an earlier import that you do not need, remove it; or choose another folder with `--into FOLDER`")
         }
         _ => Failure::failed(format!("cannot write {}: {error}", folder.display())),

@@ -8,7 +8,7 @@ use skep_exec::apply::ledger;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::Inventory;
 use skep_plan::cluster::{Cause, Finding, Severity};
-use skep_plan::plan::{Plan, serve};
+use skep_plan::plan::serve;
 use skep_stack::convert::{Content, Stack};
 use skep_stack::load::Project;
 use skep_stack::source::clean;
@@ -107,7 +107,7 @@ pub(crate) async fn refuse_old_checkout(flow: &mut Workflow<'_>) {
     }
     let Some(manager) = flow.manager() else { return };
     if let Some(refusal) = behind(&flow.run, &manager).await {
-        flow.show(&Plan::refused(vec![refusal]));
+        flow.refuse(refusal);
     }
 }
 

@@ -15,7 +15,6 @@ use skep_stack::image::Image;
 use skep_stack::login::Logins;
 use skep_stack::plan::ServiceChange;
 use skep_stack::share_volumes::{self, Versions};
-use skep_view::report::{Level, finding};
 
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
@@ -109,11 +108,7 @@ pub(super) async fn copy(
     let help = format!(
         "if it needs them, fix that, and run `skep stack rm` and a new deployment; otherwise write `{target}:nocopy`"
     );
-    run.note(&finding(
-        Level::Warning,
-        &Finding::of_service(service, statement, help),
-        run.common.printer().stderr(),
-    ));
+    run.warn(&Finding::of_service(service, statement, help));
     Ok(())
 }
 

@@ -173,7 +173,7 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
                     flow.run.print_error(problem);
                 }
                 let message = format!("{name} cannot go back to its containers; nothing was changed");
-                return Err(Failure::new(exit::REFUSED, message));
+                return Err(Failure::refused(message));
             }
         };
         let containers = &removal.switch.containers;

@@ -13,12 +13,12 @@ use skep_plan::old_machines::{self, Machine, Machines};
 use skep_plan::plan::{PhaseName, Plan};
 
 use super::{Remains, Removal};
+use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::nodes::{self, history};
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit};
 
 /// `word` is its address, or the name that it had.
 pub(super) async fn purge(common: &Common, inventory: &Inventory, word: &NodeName) -> Result<u8, Failure> {
@@ -92,8 +92,7 @@ fn find(view: &ClusterView<'_>, word: &NodeName) -> Result<Machine, Failure> {
             .help(format!("run `skep node rm {name} --purge`")));
     }
     if view.manager().is_none() {
-        let failure =
-            Failure::new(exit::REFUSED, format!("the swarm has no leader, so it may still need {host}"));
+        let failure = Failure::refused(format!("the swarm has no leader, so it may still need {host}"));
         return Err(failure.help("`skep status` names the way"));
     }
     let machine = match Machines::of(view)

@@ -25,7 +25,7 @@ pub(crate) async fn run(common: &Common, names: &[String], only_old: bool) -> Re
     let mut flow = Workflow::open(Run::for_journal(common, &inventory, Command::VolumeRm)?, true).await?;
     if flow.fleet.busy {
         flow.end().await;
-        return Err(Failure::new(exit::REFUSED, "another run of skep is at work").help("wait for its end"));
+        return Err(Failure::refused("another run of skep is at work").help("wait for its end"));
     }
     let code = plan_and_remove(&mut flow, names, only_old).await;
     flow.halt = None;

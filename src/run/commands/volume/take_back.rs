@@ -56,8 +56,7 @@ pub(crate) async fn run(
         if let Err(failure) =
             Box::pin(of_project(&mut flow, (&catalog, target), &project, &names, *timeout)).await
         {
-            flow.run.print_failure(&failure);
-            flow.halt = Some(Halt::Failed);
+            flow.fail(&failure);
         }
         return Ok(flow.end().await);
     }
@@ -74,8 +73,7 @@ pub(crate) async fn run(
             && let Err(failure) =
                 Box::pin(prepare(&flow, (&manager, &catalog.swarm), &specs, &rejected)).await
         {
-            flow.run.print_failure(&failure);
-            flow.halt = Some(Halt::Failed);
+            flow.fail(&failure);
         } else {
             execute::steps(&mut flow, &agreed).await;
             // A poll may have seen the bad image still running.
@@ -188,7 +186,7 @@ async fn of_project(
     let saved = match saved(flow.connections(), catalog, names, image_of) {
         Ok(saved) => saved,
         Err(refusal) => {
-            flow.show(&Plan::refused(vec![refusal]));
+            flow.refuse(refusal);
             return Ok(());
         }
     };

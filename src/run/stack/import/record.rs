@@ -11,7 +11,6 @@ use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
 use skep_stack::load::Project;
 use skep_stack::plan::{Options, StackPlan};
-use skep_view::report::Level;
 
 use super::{Importer, check_name};
 use crate::run::failure::Failure;
@@ -78,7 +77,7 @@ impl Importer<'_> {
                     |warning: &Finding| Finding::of_subject(stack, &warning.message, warning.help());
                 plan.warnings.extend(imported.warnings.iter().map(with_stack));
             } else {
-                self.report(Level::Warning, &imported.warnings);
+                imported.warnings.iter().for_each(|warning| run.warn(warning));
             }
             run.note(new_entry::change(run.common, stack, &stack_entry(stack, &folder, imported))?.write()?);
             self.written.borrow_mut().add(&folder, imported);

@@ -12,9 +12,8 @@ use skep_inventory::edit::EditError;
 use skep_inventory::model::{NodeName, Stack};
 use skep_stack::plan::{Images, StackPlan};
 use skep_stack::{compose, replaces};
-use skep_view::report::Level;
 
-use super::{Importer, refused};
+use super::Importer;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
@@ -47,13 +46,14 @@ impl Importer<'_> {
             .flat_map(|engine| engine.projects(self.inventory()))
             .find(|found| found.name == name);
         let found = found.ok_or_else(|| {
-            refused(format!("skep finds no running container of {name} on {node}")).help("see `skep status`")
+            Failure::refused(format!("skep finds no running container of {name} on {node}"))
+                .help("see `skep status`")
         })?;
         self.refuse_obstacles(name, &found.obstacles(), &way_back)?;
         let origin = Origin { folder: PathBuf::new(), compose_files: Vec::new(), env_files: Vec::new() };
         let imported = found.with_own_files((name, &Images::new()), &origin, BTreeMap::new(), &own.root);
         let imported = imported.map_err(|why| {
-            refused(format!("the files of {name} are not what runs: {why}"))
+            Failure::refused(format!("the files of {name} are not what runs: {why}"))
                 .help(format!("{way_back}, and run `skep up` first"))
         })?;
 
@@ -61,7 +61,7 @@ impl Importer<'_> {
         write_new(&path, &imported.files[SWARM_FILE].content)?;
         let plan = Box::pin(self.plan_with(stack, &path)).await;
         if plan.as_ref().is_ok_and(|plan| plan.problems.is_empty()) {
-            self.report(Level::Warning, &imported.warnings);
+            imported.warnings.iter().for_each(|warning| self.flow.run.warn(warning));
             self.add_to_inventory(name, &path)?;
         } else {
             let _ = fs::remove_file(&path);
@@ -94,7 +94,7 @@ impl Importer<'_> {
 /// A file with the same content is from a run that was killed.
 fn write_new(path: &Path, content: &[u8]) -> Result<(), Failure> {
     if fs::read(path).is_ok_and(|there| there != content) {
-        return Err(refused(format!("{} exists, and skep overwrites no file", path.display()))
+        return Err(Failure::refused(format!("{} exists, and skep overwrites no file", path.display()))
             .help("remove or rename it"));
     }
     atomic::write(path, content, 0o644)
