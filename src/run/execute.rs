@@ -7,7 +7,7 @@ use skep_event::Command;
 use skep_exec::apply::stack::change::StackExecutor;
 use skep_exec::apply::stack::{Manager, Waiting};
 use skep_exec::apply::{self, ExecuteOptions, Executed};
-use skep_gate::{Allowed, Decision, StackChange};
+use skep_gate::{Allowed, Decision, Origin, StackChange};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::{ClusterView, membership};
 use skep_plan::plan::Plan;
@@ -211,4 +211,18 @@ pub(crate) async fn with_images(
         work(&executor(&connections, manager, change, limit)).await
     };
     all.await.inspect_err(|failure| connections.run.print_failure(failure)).unwrap_or_default()
+}
+
+/// Lets the gate judge new specifications for some services, asks, and replaces their tasks. Returns whether all run.
+pub(crate) async fn replace_services(
+    flow: &Workflow<'_>,
+    (manager, swarm): (&Manager, &SwarmSnapshot),
+    change: &StackChange,
+    question: &str,
+    limit: Duration,
+) -> bool {
+    let decision = gate::for_services(flow.connections(), manager, swarm, change, Origin::Swarm).await;
+    let Some(change) = flow.agree_on_services(question, decision) else { return false };
+    let replace = async |executor: &StackExecutor<'_>| Ok(executor.replace(None).await?);
+    with_images(flow.connections(), manager, &change, limit, replace).await
 }

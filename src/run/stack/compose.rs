@@ -18,7 +18,7 @@ use skep_exec::apply::project::{Compose, ProjectExecutor};
 use skep_exec::apply::stack::{Manager, Waiting};
 use skep_exec::fleet::HostSession;
 use skep_gate::Allowed;
-use skep_gate::project::ProjectChange;
+use skep_gate::project::{OnNode, ProjectChange};
 use skep_inventory::model::NodeName;
 use skep_stack::compose;
 
@@ -39,18 +39,25 @@ pub(crate) async fn on_node<T>(
     }
 }
 
-fn executor<'e>(
-    connections: Connections<'e>,
-    session: &'e HostSession,
-    change: &'e Allowed<ProjectChange>,
+/// What a node has of a project.
+async fn read(connections: Connections<'_>, node: &NodeName, name: &str) -> Result<OnNode, Failure> {
+    on_node(connections, node, async |session| Compose::new(session, name).read(&[]).await).await
+}
+
+/// Does `work` with the executor of a change on this node.
+async fn with_executor<T>(
+    connections: Connections<'_>,
+    node: &NodeName,
+    change: &Allowed<ProjectChange>,
     limit: Duration,
-) -> ProjectExecutor<'e> {
-    ProjectExecutor::new(
-        session,
-        change,
-        Waiting { limit, sink: &connections.run.sink, stop: &connections.run.stop },
-        connections.run.inventory,
-    )
+    work: impl AsyncFn(ProjectExecutor<'_>) -> Result<T, Fault>,
+) -> Result<T, Failure> {
+    let run = connections.run;
+    let waiting = Waiting { limit, sink: &run.sink, stop: &run.stop };
+    let start = async |session: &HostSession| {
+        work(ProjectExecutor::new(session, change, waiting, run.inventory)).await
+    };
+    on_node(connections, node, start).await
 }
 
 /// After a switch into the swarm, the stack is not a project any more.

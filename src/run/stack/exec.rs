@@ -16,7 +16,6 @@ use tokio::time::timeout;
 use crate::run::console::terminal::{self, Terminal};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::compose::on_node;
@@ -76,15 +75,7 @@ async fn in_project(
     arguments: &Exec,
 ) -> Result<u8, Failure> {
     let flow = Workflow::without_hosts(run);
-    in_container(flow.connections(), project, replica, arguments).await
-}
-
-async fn in_container(
-    connections: Connections<'_>,
-    project: &Selection<'_>,
-    replica: &str,
-    arguments: &Exec,
-) -> Result<u8, Failure> {
+    let connections = flow.connections();
     let selected = project.read(connections).await?;
     let name = project.name;
     if let [first, _, ..] = &selected.keys[..] {

@@ -22,7 +22,6 @@ use super::log_ends::LogEnds;
 use super::merged_logs::{MergedLogs, Next};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
-use crate::run::nodes::connections::Connections;
 use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::stack::compose::on_node;
@@ -114,18 +113,10 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
     Ok(exit::OK)
 }
 
-/// Needs no manager.
+/// Needs no manager. Lines are sorted by their times, unless they are followed.
 async fn of_project(run: Run<'_>, project: &Selection<'_>, arguments: &Logs) -> Result<u8, Failure> {
     let flow = Workflow::without_hosts(run);
-    print_project(flow.connections(), project, arguments).await.map(|()| exit::OK)
-}
-
-/// Lines are sorted by their times, unless they are followed.
-async fn print_project(
-    connections: Connections<'_>,
-    project: &Selection<'_>,
-    arguments: &Logs,
-) -> Result<(), Failure> {
+    let connections = flow.connections();
     let keys = project.read(connections).await?.keys;
     let range = LogRange { tail: arguments.tail, since: arguments.since, follow: arguments.follow };
     let printer = connections.run.common.printer();
@@ -147,7 +138,7 @@ async fn print_project(
     let mut lines = lines.transpose()?.unwrap_or_default();
     lines.sort_by_key(|line| line.at);
     lines.into_iter().for_each(print);
-    Ok(())
+    Ok(exit::OK)
 }
 
 /// Fails if the engine has not sent the last line of a task.

@@ -86,19 +86,14 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
             .await?;
         Ok(executor.roll_back().await?)
     };
-    let went_well = match flow.agree_on_services(QUESTION, decision) {
-        Some(change) => {
-            let runs =
-                execute::with_images(connections, &manager, &change, arguments.timeout, roll_back).await;
-            if !runs && inventory.backup.is_some() {
-                with_data.iter().for_each(|service| flow.run.note(&with_its_data(service)));
-            }
-            runs
-        }
-        None => false,
+    let Some(change) = flow.agree_on_services(QUESTION, decision) else {
+        return Ok(flow.end_on_swarm(exit::FAILED, None));
     };
+    let went_well = execute::with_images(connections, &manager, &change, arguments.timeout, roll_back).await;
     if went_well {
-        Box::pin(standby::prepare(flow.connections(), &manager)).await;
+        Box::pin(standby::prepare(connections, &manager)).await;
+    } else if inventory.backup.is_some() {
+        with_data.iter().for_each(|service| flow.run.note(&with_its_data(service)));
     }
     Ok(flow.end_on_swarm(exit::of(went_well), None))
 }
@@ -162,14 +157,8 @@ pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8,
         )));
     }
     let change = StackChange::restart(&services, &swarm);
-    let connections = flow.connections();
-    let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
-    let replace = async |executor: &StackExecutor<'_>| Ok(executor.replace(None).await?);
-    let went_well = match flow.agree_on_services("Restart this?", decision) {
-        Some(change) => {
-            execute::with_images(connections, &manager, &change, arguments.timeout, replace).await
-        }
-        None => false,
-    };
+    let went_well =
+        execute::replace_services(&flow, (&manager, &swarm), &change, "Restart this?", arguments.timeout)
+            .await;
     Ok(flow.end_on_swarm(exit::of(went_well), None))
 }

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use skep_base::words::list;
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_event::Command;
-use skep_exec::apply::stack::change::StackExecutor;
-use skep_gate::{Origin, Wish};
+use skep_gate::Wish;
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::local_files::local_volumes;
 
@@ -19,7 +18,7 @@ use crate::run::stack::options::Services;
 use crate::run::stack::select::{self, Chosen};
 use crate::run::volume::catalog;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{execute, exit, gate};
+use crate::run::{execute, exit};
 
 pub(crate) async fn run(common: &Common, arguments: &Services, wish: Wish) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
@@ -36,19 +35,13 @@ pub(crate) async fn run(common: &Common, arguments: &Services, wish: Wish) -> Re
     if change.planned.work.is_empty() {
         change.planned.shown.stack.clone_from(&arguments.stack);
     }
-    let connections = flow.connections();
     if wish == Wish::Start {
         let specs = Vec::from_iter(change.planned.work.iter().map(|work| work.spec.clone()));
-        change.planned.shown.warnings.extend(Box::pin(empty_volumes(connections, &specs, &swarm)).await);
+        let warning = Box::pin(empty_volumes(flow.connections(), &specs, &swarm)).await;
+        change.planned.shown.warnings.extend(warning);
     }
-    let decision = gate::for_services(connections, &manager, &swarm, &change, Origin::Swarm).await;
-    let replace = async |executor: &StackExecutor<'_>| Ok(executor.replace(None).await?);
-    let went_well = match flow.agree_on_services(DO_THIS, decision) {
-        Some(change) => {
-            execute::with_images(connections, &manager, &change, arguments.timeout, replace).await
-        }
-        None => false,
-    };
+    let went_well =
+        execute::replace_services(&flow, (&manager, &swarm), &change, DO_THIS, arguments.timeout).await;
     Ok(flow.end_on_swarm(exit::of(went_well), None))
 }
 

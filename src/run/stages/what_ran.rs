@@ -6,9 +6,8 @@ use jiff::Timestamp;
 use skep_base::words::{list, rough_time, typed_word};
 use skep_docker::{Member, Service, Spec};
 use skep_event::part::{Intention, Part};
-use skep_exec::apply::stack::change::StackExecutor;
 use skep_exec::apply::stack::{Manager, Waiting};
-use skep_gate::{Origin, StackChange};
+use skep_gate::StackChange;
 use skep_inventory::model::NodeName;
 use skep_plan::absent::{Comeback, Loss};
 use skep_plan::plan::{PhaseName, Plan};
@@ -22,6 +21,7 @@ use skep_stack::sync::local::LocalFiles;
 use skep_stack::{placement, trial, volumes};
 
 use super::{Agenda, Outcome, old_work};
+use crate::run::execute;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::planned::Planned;
@@ -31,7 +31,6 @@ use crate::run::stack::compose::target::{Judged, Target};
 use crate::run::stack::deploy::{DeployMode, takes_time};
 use crate::run::stack::{START_LIMIT, folders};
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{execute, gate};
 
 pub(super) fn intention() -> Intention {
     Intention::new("then", Vec::new(), "wait until all runs as before; your edits wait for `skep up`")
@@ -158,10 +157,7 @@ async fn change_services(flow: &Workflow<'_>, manager: &Manager, loss: &Loss) ->
     if change.planned.work.is_empty() {
         return Ok(true);
     }
-    let decision = gate::for_services(connections, manager, swarm, &change, Origin::Swarm).await;
-    let Some(change) = flow.agree_on_services(DO_THIS, decision) else { return Ok(false) };
-    let replace = async |executor: &StackExecutor<'_>| Ok(executor.replace(None).await?);
-    Ok(execute::with_images(connections, manager, &change, START_LIMIT, replace).await)
+    Ok(execute::replace_services(flow, (manager, swarm), &change, DO_THIS, START_LIMIT).await)
 }
 
 async fn await_services(
@@ -238,7 +234,7 @@ async fn deploy_project(
         share_volumes::forbid_local_folders(&mut document, node, flow.run.inventory);
         return Box::pin(deploy_saved(flow, manager, &target, document, &saved.local)).await;
     }
-    let deployed = Selection::whole(name, node).read(connections).await?.deployed;
+    let deployed = Selection { name, node, keys: Vec::new() }.read(connections).await?.deployed;
     if !may_have_stopped && !shares.has_project(&deployed) {
         return Ok(true);
     }

@@ -10,8 +10,7 @@ use skep_agent::resource::{Change, tree};
 use skep_docker::{Service, SwarmSnapshot};
 use skep_event::part::Part;
 use skep_exec::apply::stack::Manager;
-use skep_exec::apply::stack::change::StackExecutor;
-use skep_gate::{Decision, Origin, StackChange};
+use skep_gate::{Origin, StackChange};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_plan::edit;
@@ -93,12 +92,9 @@ pub(crate) async fn restart_stale(flow: &mut Workflow<'_>, halt: Option<Halt>) {
     }
     // After a deployment that has failed or was declined, the new files may not fit the old service.
     if halt.is_none() {
-        let connections = flow.connections();
-        let decision = plan_restarts(flow, &manager, &swarm, &services, on_nodes(flow)).await;
-        let replace = async |executor: &StackExecutor<'_>| Ok(executor.replace(None).await?);
-        if let Some(change) = flow.agree_on_services("Restart this with its changed files?", decision)
-            && execute::with_images(connections, &manager, &change, START_LIMIT, replace).await
-        {
+        let change = plan_restarts(&swarm, &services, on_nodes(flow));
+        let question = "Restart this with its changed files?";
+        if execute::replace_services(flow, (&manager, &swarm), &change, question, START_LIMIT).await {
             return;
         }
     }
@@ -125,7 +121,9 @@ pub(crate) async fn foreseen_restarts(flow: &Workflow<'_>, plan: &Plan) -> Optio
     } else {
         on_nodes(flow)
     };
-    Some(plan_restarts(flow, &manager, &swarm, &services, files).await.plan().planned.shown.clone().into())
+    let change = plan_restarts(&swarm, &services, files);
+    let decision = gate::for_services(flow.connections(), &manager, &swarm, &change, Origin::Swarm).await;
+    Some(decision.plan().planned.shown.clone().into())
 }
 
 fn services_with<'s>(tasks: &BTreeSet<String>, swarm: &'s SwarmSnapshot) -> Vec<&'s Service> {
@@ -135,16 +133,9 @@ fn services_with<'s>(tasks: &BTreeSet<String>, swarm: &'s SwarmSnapshot) -> Vec<
     swarm.services.iter().filter(has_one).collect()
 }
 
-async fn plan_restarts(
-    flow: &Workflow<'_>,
-    manager: &Manager,
-    swarm: &SwarmSnapshot,
-    services: &[&Service],
-    files: OnNodes<'_>,
-) -> Decision<StackChange> {
+fn plan_restarts(swarm: &SwarmSnapshot, services: &[&Service], files: OnNodes<'_>) -> StackChange {
     let next = services.iter().map(|service| (*service, restarted(service.spec(), files)));
-    let change = StackChange::replace(next, swarm);
-    gate::for_services(flow.connections(), manager, swarm, &change, Origin::Swarm).await
+    StackChange::replace(next, swarm)
 }
 
 fn on_nodes<'f>(flow: &'f Workflow<'_>) -> OnNodes<'f> {

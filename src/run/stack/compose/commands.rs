@@ -7,14 +7,14 @@ use skep_docker::SwarmSnapshot;
 use skep_exec::apply::project::Compose;
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
-use skep_gate::project::{OnNode, ProjectChange, ProjectInput, Work};
+use skep_gate::project::{ProjectChange, ProjectInput, Work};
 use skep_gate::{Allowed, Decision, Wish};
 use skep_inventory::model::NodeName;
 use skep_stack::compose::{self, Note, ProjectHealth};
 
 use super::select::{Selected, Selection};
 use super::target::Target;
-use super::{executor, on_node};
+use super::{read, with_executor};
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::stack::{START_LIMIT, stop};
@@ -34,12 +34,8 @@ pub(crate) async fn restart(
             keys.iter().map(|key| format!("{}_{key}", selection.name)),
         )));
     }
-    let decision = decide(
-        connections,
-        &ProjectChange::restart(selection.node, &on_node, &deployed, keys),
-        &on_node,
-        swarm,
-    );
+    let change = ProjectChange::restart(selection.node, &on_node, &deployed, keys);
+    let decision = change.decide(&ProjectInput::new(&on_node, swarm, flow.run.inventory));
     flow.run.show_stack(&decision.plan().shown);
     match decision.allowed() {
         Some(change) if flow.confirm("Restart this?") => execute(connections, &change, limit).await,
@@ -88,10 +84,10 @@ pub(crate) async fn plan_removal(
     let labelled = compose::members(name, swarm).into_iter().map(|member| NodeName::from(member.name()));
     let mut decisions = Vec::new();
     for node in BTreeSet::from_iter(labelled.chain(connections.run.inventory.compose_on(name).cloned())) {
-        let has =
-            on_node(connections, &node, async |session| Compose::new(session, name).read(&[]).await).await?;
+        let has = read(connections, &node, name).await?;
         if has.note.is_some() {
-            decisions.push(decide(connections, &ProjectChange::remove(name, &node, &has), &has, swarm));
+            let input = ProjectInput::new(&has, swarm, connections.run.inventory);
+            decisions.push(ProjectChange::remove(name, &node, &has).decide(&input));
         }
     }
     Ok(decisions)
@@ -120,10 +116,10 @@ pub(crate) async fn remove_from(
     node: &NodeName,
     name: &str,
 ) -> Result<(), Failure> {
-    let has = on_node(connections, node, async |session| Compose::new(session, name).read(&[]).await).await?;
-    match decide(connections, &ProjectChange::remove(name, node, &has), &has, &SwarmSnapshot::default())
-        .allowed()
-    {
+    let has = read(connections, node, name).await?;
+    let no_swarm = SwarmSnapshot::default();
+    let input = ProjectInput::new(&has, &no_swarm, connections.run.inventory);
+    match ProjectChange::remove(name, node, &has).decide(&input).allowed() {
         Some(change) => execute(connections, &change, START_LIMIT).await.map(drop),
         None => Err(Failure::failed(format!("the old containers of {name} must stay on {node}"))),
     }
@@ -158,22 +154,10 @@ pub(crate) async fn services(connections: Connections<'_>, swarm: &SwarmSnapshot
     all
 }
 
-fn decide(
-    connections: Connections<'_>,
-    change: &ProjectChange,
-    on_node: &OnNode,
-    swarm: &SwarmSnapshot,
-) -> Decision<ProjectChange> {
-    change.decide(&ProjectInput::new(on_node, swarm, connections.run.inventory))
-}
-
 async fn execute(
     connections: Connections<'_>,
     change: &Allowed<ProjectChange>,
     limit: Duration,
 ) -> Result<bool, Failure> {
-    on_node(connections, &change.node, async |session| {
-        executor(connections, session, change, limit).run().await
-    })
-    .await
+    with_executor(connections, &change.node, change, limit, async |executor| executor.run().await).await
 }

@@ -1,7 +1,6 @@
 //! Reads which images the projects run.
 
 use skep_docker::SwarmSnapshot;
-use skep_exec::apply::project::Compose;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_stack::compose::{Document, Note};
@@ -9,7 +8,7 @@ use skep_stack::image_store::Stored;
 use skep_stack::plan::advice;
 use skep_stack::project::images;
 
-use super::on_node;
+use super::read;
 use crate::run::nodes::connections::Connections;
 use crate::run::stack::outdated::Running;
 
@@ -31,9 +30,7 @@ pub(crate) async fn deployed(
     for member in &swarm.members {
         let node = NodeName::from(member.name());
         for Note { name, .. } in Note::on_member(member).into_iter().filter(&is_chosen) {
-            match on_node(connections, &node, async |session| Compose::new(session, &name).read(&[]).await)
-                .await
-            {
+            match read(connections, &node, &name).await {
                 Ok(has) => all.extend(has.last.map(|version| Deployed {
                     node: node.clone(),
                     version,

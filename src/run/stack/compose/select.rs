@@ -2,12 +2,10 @@
 
 use skep_base::words::list;
 use skep_docker::Container;
-use skep_exec::apply::project::Compose;
 use skep_gate::project::OnNode;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_stack::compose::Document;
 
-use super::on_node;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 
@@ -39,15 +37,10 @@ impl<'i> Selection<'i> {
         Some(Self { name: &stack.name, node: stack.compose_on.as_ref()?, keys })
     }
 
-    pub(crate) fn whole(name: &'i str, node: &'i NodeName) -> Self {
-        Self { name, node, keys: Vec::new() }
-    }
-
     /// Fails if the node lacks the project, or one of the services.
     pub(crate) async fn read(&self, connections: Connections<'_>) -> Result<Selected, Failure> {
         let Self { name, node, .. } = *self;
-        let on_node =
-            on_node(connections, node, async |session| Compose::new(session, name).read(&[]).await).await?;
+        let on_node = super::read(connections, node, name).await?;
         let Some(deployed) = on_node.note.as_ref().and(on_node.last.clone()) else {
             return Err(Failure::failed(format!("skep has not deployed {name} on {node}"))
                 .help("`skep up` does that"));

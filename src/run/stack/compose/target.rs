@@ -192,16 +192,14 @@ impl Target<'_> {
                 Box::pin(image::transfer::plan(connections, manager, needs, logins, &mut shown)).await;
         }
         let change = if shown.problems.is_empty() { decision.allowed() } else { None };
-        Ok((
-            shown,
-            change.map(|change| ProjectWork {
-                change,
-                transfers,
-                copies: Vec::new(),
-                precautions: Vec::new(),
-                if_it_fails: IfItFails::GoBack,
-            }),
-        ))
+        let work = change.map(|change| ProjectWork {
+            change,
+            transfers,
+            copies: Vec::new(),
+            precautions: Vec::new(),
+            if_it_fails: IfItFails::GoBack,
+        });
+        Ok((shown, work))
     }
 
     /// Asks what only matters if something changes.

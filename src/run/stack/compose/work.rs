@@ -16,7 +16,7 @@ use skep_stack::login::Logins;
 use skep_stack::plan::StackPlan;
 use skep_volumes::before_update::{Precaution, announce, only_copied};
 
-use super::{executor, on_node, shares};
+use super::{on_node, shares, with_executor};
 use crate::run::failure::Failure;
 use crate::run::image;
 use crate::run::image::transfer::Transfer;
@@ -58,10 +58,7 @@ impl ProjectWork {
         let pulled = image::pull::carry_out(connections, &self.transfers, how.sends_logins);
         Box::pin(pulled).await.map_err(image::pull::before_any_change)?;
         Box::pin(before_update::before_deployment(connections, &self.precautions)).await?;
-        on_node(connections, &change.node, async |session| {
-            executor(connections, session, change, how.limit).prepare().await
-        })
-        .await?;
+        with_executor(connections, &change.node, change, how.limit, async |it| it.prepare().await).await?;
         Box::pin(self.fetch_data(connections, manager)).await?;
         let logins = if how.sends_logins { Logins::of_environment() } else { Logins::default() };
         Box::pin(shares::prepare(connections, change, &self.copies, &logins)).await?;
@@ -70,16 +67,12 @@ impl ProjectWork {
             self.label(manager, change.rollout().map(|rollout| Note::of(&rollout.wanted))).await?;
         }
         for old in change.shown.project.iter().flat_map(|project| &project.leaves) {
-            on_node(connections, old, async |session| {
-                executor(connections, session, change, how.limit).leave().await
-            })
-            .await?;
+            with_executor(connections, old, change, how.limit, async |it| it.leave().await).await?;
         }
         if let Some(turn) = how.turn {
             turn.pass();
         }
-        let done = on_node(connections, &change.node, async |session| {
-            let mut executor = executor(connections, session, change, how.limit);
+        let done = with_executor(connections, &change.node, change, how.limit, async |mut executor| {
             executor.if_it_fails = self.if_it_fails;
             executor.run().await
         })
