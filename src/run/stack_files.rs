@@ -85,6 +85,11 @@ pub(crate) fn converted_for(
     convert_project(load_with(request, Some(content::decrypted)), inventory, known)
 }
 
+/// The stack that the inventory has under this name, as [`converted`] returns it.
+pub(crate) fn of_inventory(inventory: &Inventory, name: &str) -> Result<(Project, Stack), Failure> {
+    Ok(converted(&request(Some(inventory), Some(name), &Sources::default())?, Some(inventory)))
+}
+
 /// The risks of the stacks of an inventory. Leaves out encrypted files, because their key may need a passphrase.
 pub(crate) fn risks_of(inventory: &Inventory) -> Vec<Risk> {
     let inventory = Some(inventory);

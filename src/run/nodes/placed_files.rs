@@ -26,7 +26,7 @@ use skep_stack::sync::{Bind, FilePlan, Sides, Users, some_of};
 
 use crate::run::options::Caller;
 use crate::run::policy::Deploys;
-use crate::run::stack_files::{self, Sources};
+use crate::run::stack_files;
 use crate::run::{Run, checkout};
 
 /// One entry of `files` on one node.
@@ -182,11 +182,7 @@ impl Entry<'_> {
 fn binds_of_stacks(inventory: &Inventory) -> Vec<Bind> {
     let mut all = Vec::new();
     for named in &inventory.stacks {
-        let Ok(request) = stack_files::request(Some(inventory), Some(&named.name), &Sources::default())
-        else {
-            continue;
-        };
-        let (_, stack) = stack_files::converted(&request, Some(inventory));
+        let Ok((_, stack)) = stack_files::of_inventory(inventory, &named.name) else { continue };
         all.extend(stack.services.iter().flat_map(|service| Bind::all_of(service.spec())));
     }
     all.retain(|bind| folder_name(&bind.path.to_string_lossy()).is_some());

@@ -12,10 +12,9 @@ use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::placement::eligible;
 use skep_stack::replaces;
 
-use super::options::Sources;
-use super::project;
 use crate::run::image::ask_engines;
 use crate::run::nodes::connections::Connections;
+use crate::run::stack_files;
 
 /// The containers whose changed files are read. That takes time.
 #[derive(Clone, Copy)]
@@ -88,10 +87,9 @@ pub(crate) struct Replaced(BTreeMap<(NodeName, String), String>);
 
 impl Replaced {
     pub(crate) fn read(inventory: &Inventory, swarm: &SwarmSnapshot) -> Self {
-        let request = |name| project::request(Some(inventory), Some(name), &Sources::default()).ok();
-        let requests = inventory.stacks.iter().filter_map(|it| request(&it.name));
-        let written =
-            Vec::from_iter(requests.flat_map(|it| project::converted(&it, Some(inventory)).1.services));
+        let stacks =
+            inventory.stacks.iter().filter_map(|it| stack_files::of_inventory(inventory, &it.name).ok());
+        let written = Vec::from_iter(stacks.flat_map(|(_, stack)| stack.services));
         let mut found = BTreeMap::new();
         for spec in swarm.specs().chain(written.iter().map(|it| it.spec())) {
             let stack = spec.labels().stack().unwrap_or_default();

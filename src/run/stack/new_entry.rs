@@ -1,12 +1,13 @@
 //! Adds a stack to the inventory, so that `skep up` deploys it too.
 
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use skep_event::Command;
 use skep_import::inventory::{entry_of_files, with_stack};
 use skep_inventory::Inventory;
 use skep_inventory::edit::EditError;
 
+use super::served::relative;
 use crate::run::console::ask;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::{InventoryChange, push_advice};
@@ -52,24 +53,17 @@ pub(super) fn offer(common: &Common, inventory: &Inventory, stack: &str, sources
 fn entry(common: &Common, stack: &str, sources: &Sources) -> Option<String> {
     let request = request(None, Some(stack), sources).ok()?;
     let folder = real_folder(&common.inventory)?;
-    let relative = |file: &PathBuf| {
+    let from_inventory = |file: &PathBuf| {
         let real = real_folder(file)?.join(file.file_name()?);
-        file.is_file().then(|| path_from(&folder, &real))
+        relative(&real, &folder).filter(|_| file.is_file())
     };
-    let files: Option<Vec<_>> = request.files.iter().map(relative).collect();
-    let env_files: Option<Vec<_>> = request.env_files.iter().map(relative).collect();
+    let files: Option<Vec<_>> = request.files.iter().map(from_inventory).collect();
+    let env_files: Option<Vec<_>> = request.env_files.iter().map(from_inventory).collect();
     Some(entry_of_files(stack, &files?, &env_files?))
 }
 
 fn real_folder(file: &Path) -> Option<PathBuf> {
     std::path::absolute(file).ok()?.parent()?.canonicalize().ok()
-}
-
-/// Both paths are absolute, and have no links.
-fn path_from(folder: &Path, file: &Path) -> PathBuf {
-    let shared = folder.components().zip(file.components()).take_while(|(one, other)| one == other).count();
-    let up = folder.components().skip(shared).map(|_| Component::ParentDir);
-    up.chain(file.components().skip(shared)).collect()
 }
 
 #[cfg(test)]
@@ -79,7 +73,7 @@ mod tests {
     #[test]
     fn a_file_is_named_from_the_folder_of_the_inventory() {
         for (file, written) in [("/home/inventory/web.yml", "web.yml"), ("/home/web/a.yml", "../web/a.yml")] {
-            assert_eq!(path_from("/home/inventory".as_ref(), file.as_ref()), Path::new(written));
+            assert_eq!(relative(file.as_ref(), "/home/inventory".as_ref()).unwrap(), Path::new(written));
         }
     }
 }

@@ -46,9 +46,7 @@ pub(super) async fn import(
     here.save(SWARM_FILE, imported.files[SWARM_FILE].content.clone())?;
     let (merged, converted) = here.read(&imported.compose_files)?;
     let error = merged.problems.iter().find(|problem| problem.is_error());
-    let error = error.map(|problem| {
-        problem.message.replace(&*here.folder.to_string_lossy(), &origin.folder.to_string_lossy())
-    });
+    let error = error.map(|problem| here.as_on_node(&problem.message));
     error.or_else(|| found.difference(registries, &converted, &merged.root)).map_or(Ok(imported), Err)
 }
 
@@ -88,9 +86,7 @@ async fn below_top(
     request.environment.insert("PWD".to_owned(), folder.display().to_string());
     let own = load::load(&request);
     if let Some(problem) = own.problems.iter().find(|problem| problem.is_error() && !problem.of_swarm) {
-        return Err(problem
-            .message
-            .replace(&*here.folder.to_string_lossy(), &origin.folder.to_string_lossy()));
+        return Err(here.as_on_node(&problem.message));
     }
     let read = local::only_read(own.clone(), request.files, folder);
     let (bound, left) = fetch_bound(connections, found, &read, &origin.folder).await;
@@ -210,6 +206,11 @@ impl Copies<'_> {
             .map_or(Ok(()), std::fs::create_dir_all)
             .and_then(|()| std::fs::write(&path, &content));
         written.map(|()| content).map_err(|error| error.to_string())
+    }
+
+    /// A message with the paths that the files have on their node.
+    fn as_on_node(&self, message: &str) -> String {
+        message.replace(&*self.folder.to_string_lossy(), &self.origin.folder.to_string_lossy())
     }
 
     fn read(&self, files: &[String]) -> Result<(load::Project, Stack), String> {

@@ -19,11 +19,9 @@ use skep_stack::plan::{StackPlan, advice};
 use skep_stack::replaces;
 use skep_wait::stop::must_finish;
 
+use super::START_LIMIT;
 use super::containers::Changes;
-use super::options::Sources;
 use super::rivals::while_stopped;
-use super::{START_LIMIT, project};
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::image::ask_engines;
 use crate::run::inputs::load;
@@ -31,7 +29,7 @@ use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::stack::compose::select::refuse;
 use crate::run::workflow::Workflow;
-use crate::run::{execute, gate};
+use crate::run::{execute, exit, gate, stack_files};
 
 /// How many containers stop at once. Each needs a channel, and sshd allows ten on one connection.
 const AT_ONCE: usize = 5;
@@ -152,10 +150,9 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
         "if it runs in the swarm, switch back before you add `compose_on`",
     )?;
     let is_known = inventory.stacks.iter().any(|stack| stack.name == name);
-    let request =
-        project::request(Some(&inventory), Some(name), &Sources::default()).ok().filter(|_| is_known);
     // A mistake in the files must not block the way back. The services have the same labels.
-    let files = request.map(|request| project::converted(&request, Some(&inventory)).1).unwrap_or_default();
+    let files = if is_known { stack_files::of_inventory(&inventory, name).ok() } else { None };
+    let files = files.map(|(_, stack)| stack).unwrap_or_default();
     let stack = &Stack { name: name.to_owned(), ..files };
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRm).await?;
     let unread = Input { stack, swarm: &swarm, engines: &Engines::new() };

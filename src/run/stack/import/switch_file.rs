@@ -14,20 +14,18 @@ use skep_stack::plan::{Images, StackPlan};
 use skep_stack::{compose, replaces};
 
 use super::Importer;
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::stack::containers::{self, Changes};
 use crate::run::stack::options::Sources;
 use crate::run::stack::project;
+use crate::run::{exit, stack_files};
 
 impl Importer<'_> {
     /// There is nothing to do for any other stack of the inventory.
     pub(super) async fn add_switch_file(&self, stack: &Stack) -> Result<StackPlan, Failure> {
         let name = &stack.name;
-        let inventory = Some(self.inventory());
-        let (own, converted) =
-            project::converted(&project::request(inventory, Some(name), &Sources::default())?, inventory);
+        let (own, converted) = stack_files::of_inventory(self.inventory(), name)?;
         let has_file = converted.services.iter().any(|service| replaces::of(service.spec()).next().is_some());
         let node = match compose::members(name, &self.swarm).pop() {
             Some(member) if stack.compose_on.is_none() && !has_file => NodeName::from(member.name()),
