@@ -19,7 +19,7 @@ use skep_docker::Info;
 use skep_engine::{Api, SOCKET};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
-use skep_stack::image_store::{Store, Stored};
+use skep_stack::image_store::Stored;
 
 use crate::run::nodes::connections::Connections;
 
@@ -39,10 +39,6 @@ pub(crate) async fn ask_engines<T>(
 
 async fn stored(api: &Api) -> Result<Vec<Stored>, skep_engine::Error> {
     Ok(api.stored_images().await?.iter().map(Stored::from).collect())
-}
-
-async fn store(api: &Api) -> Result<Store, skep_engine::Error> {
-    Ok(Store::from(Info(&api.info().await?)))
 }
 
 /// The free bytes on the disk of an engine.

@@ -10,10 +10,10 @@ use skep_docker::{Config, Member, Platform, Spec, SwarmSnapshot};
 use skep_engine::Error;
 use skep_event::Command;
 use skep_exec::apply::stack::{Manager, platform};
-use skep_exec::download::Delivery;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::placement::eligible;
 use skep_stack::image::Image;
+use skep_stack::image_needs::Need;
 use skep_stack::plan::NewImage;
 use skep_stack::pushed::{self, Pushed};
 use skep_view::report::Activity;
@@ -203,26 +203,10 @@ async fn plan(
             }
         }
     }
-    let delivery = Delivery {
-        image: Image::read(&name),
-        digest: pushed.digest.clone(),
-        origin: None,
-        unlocated: None,
-        login: None,
-    };
-    let required = nodes.iter().cloned().collect();
-    let shown = NewImage { image: name, nodes, shared: true };
-    Ok((
-        Transfer {
-            shown,
-            delivery,
-            may_pull: false,
-            required,
-            candidates: Default::default(),
-            is_somewhere: true,
-        },
-        code,
-    ))
+    let need =
+        Need { digest: pushed.digest.clone(), replacing: nodes.iter().cloned().collect(), ..Need::default() };
+    let shown = NewImage { image: name.clone(), nodes, shared: true };
+    Ok((Transfer { shown, may_pull: false, ..Transfer::unseen(name, need) }, code))
 }
 
 async fn record(manager: &Manager, swarm: &SwarmSnapshot, pushed: &Pushed) -> Result<(), Error> {

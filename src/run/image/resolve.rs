@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use skep_base::fetch::Cause;
 use skep_base::words::list;
-use skep_docker::{Member, SwarmSnapshot};
+use skep_docker::{Info, Member, SwarmSnapshot};
 use skep_engine::Api;
 use skep_exec::apply::stack::{self, Manager, Resolve};
 use skep_exec::download::{Mode, Origin, Registries, versions};
@@ -23,7 +23,7 @@ use skep_stack::login::Logins;
 use skep_stack::plan::{ImageSource, Images, Resolved, advice};
 use skep_stack::pushed;
 
-use super::{ask_engines, reach, store, stored, unchanged};
+use super::{ask_engines, reach, stored, unchanged};
 use crate::run::Run;
 use crate::run::nodes::connections::Connections;
 use crate::run::nodes::early_answers::CLUSTER;
@@ -48,18 +48,12 @@ pub(crate) struct Found {
     present: Images,
 }
 
-impl Found {
-    /// Chooses their sources. The warning is for plans in which a service gets a local name.
-    pub(crate) async fn fit(
-        mut self,
-        connections: Connections<'_>,
-        stack: (&Stack, &SwarmSnapshot),
-        logins: &Logins,
-    ) -> (Images, Option<Finding>) {
-        let warning = fit_to_nodes(connections, stack, &mut self.images, logins).await;
-        self.images.extend(self.present);
-        (self.images, warning)
-    }
+/// What a look-up of images needs besides its questions.
+#[derive(Clone, Copy)]
+pub(super) struct Lookup<'a> {
+    pub(super) connections: Connections<'a>,
+    pub(super) manager: &'a Manager,
+    pub(super) swarm: &'a SwarmSnapshot,
 }
 
 /// Asks about the images of all stacks together. The answers have the order of the questions.
@@ -69,7 +63,8 @@ pub(crate) async fn look_up(
     swarm: &SwarmSnapshot,
     questions: &[Question<'_>],
 ) -> Vec<Found> {
-    let first = questions.iter().map(|question| without_engine(connections, manager, swarm, *question));
+    let lookup = Lookup { connections, manager, swarm };
+    let first = questions.iter().map(|question| without_engine(lookup, *question));
     let first: Vec<_> = stream::iter(first).buffered(AT_ONCE).collect().await;
     let mut open = BTreeMap::new();
     for (question, (_, names)) in questions.iter().zip(&first) {
@@ -82,19 +77,17 @@ pub(crate) async fn look_up(
         for name in names {
             found.images.insert(name.to_owned(), answers[&(name, from_ref(question.logins))].clone());
         }
-        complete(connections, manager, swarm, &mut found.images, question.logins).await;
+        complete(lookup, &mut found.images, question.logins).await;
+        ask_from_here(lookup, &mut found.images, question.logins).await;
         found
     });
     stream::iter(rest).buffered(AT_ONCE).collect().await
 }
 
 /// Also returns the names about which the manager has to ask.
-async fn without_engine<'a>(
-    connections: Connections<'_>,
-    manager: &Manager,
-    swarm: &SwarmSnapshot,
-    Question { stack, of_project, when, logins }: Question<'a>,
-) -> (Found, Vec<&'a str>) {
+async fn without_engine<'a>(lookup: Lookup<'_>, question: Question<'a>) -> (Found, Vec<&'a str>) {
+    let Lookup { connections, swarm, .. } = lookup;
+    let Question { stack, of_project, when, logins } = question;
     let (mut images, mut others) = (Images::new(), Vec::new());
     for name in stack::to_resolve(stack, swarm, when) {
         if let Some((_, pushed)) = pushed::find(swarm, name) {
@@ -107,21 +100,15 @@ async fn without_engine<'a>(
             others.push(name);
         }
     }
-    let present =
-        Box::pin(unchanged::on_node(connections, manager, of_project, others.clone(), logins)).await;
-    images.extend(Box::pin(unchanged::in_swarm(connections, manager, (stack, swarm), &others, logins)).await);
+    let present = Box::pin(unchanged::on_node(lookup, of_project, others.clone(), logins)).await;
+    images.extend(Box::pin(unchanged::in_swarm(lookup, stack, &others, logins)).await);
     others.retain(|name| !images.contains_key(*name) && !present.contains_key(*name));
     (Found { images, present }, others)
 }
 
-/// Adds what the manager has not found out.
-async fn complete(
-    connections: Connections<'_>,
-    manager: &Manager,
-    swarm: &SwarmSnapshot,
-    images: &mut Images,
-    logins: &Logins,
-) {
+/// Adds the platforms that the manager has not found out.
+async fn complete(lookup: Lookup<'_>, images: &mut Images, logins: &Logins) {
+    let Lookup { connections, manager, swarm } = lookup;
     for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
         let runs = swarm.services.iter().any(|one| one.spec().image().ends_with(&found.digest));
         if lacks_platforms(found) && found.source == ImageSource::Registry && !runs {
@@ -131,7 +118,6 @@ async fn complete(
             }
         }
     }
-    ask_from_here(connections, manager, images, logins).await;
 }
 
 fn lacks_platforms(found: &Resolved) -> bool {
@@ -166,12 +152,8 @@ pub(crate) async fn registries(connections: Connections<'_>, manager: &Manager) 
 }
 
 /// Asks about the images that the manager cannot look up: the nodes may have no line.
-async fn ask_from_here(
-    connections: Connections<'_>,
-    manager: &Manager,
-    images: &mut Images,
-    logins: &Logins,
-) {
+async fn ask_from_here(lookup: Lookup<'_>, images: &mut Images, logins: &Logins) {
+    let Lookup { connections, manager, .. } = lookup;
     let failed: Vec<_> = images.iter_mut().filter(|(_, found)| found.is_err()).collect();
     if failed.is_empty() || connections.run.downloads.mode() == Mode::Direct {
         return;
@@ -200,46 +182,53 @@ async fn ask_from_here(
     join_all(failed.into_iter().map(ask)).await;
 }
 
-/// Chooses the source of each new image by what the nodes that may run it can reach. It gets a local name if one of
-/// those that lack it and cannot pull it has the classic store.
-async fn fit_to_nodes(
-    connections: Connections<'_>,
-    (stack, swarm): (&Stack, &SwarmSnapshot),
-    images: &mut Images,
-    logins: &Logins,
-) -> Option<Finding> {
-    let mut classic = BTreeSet::new();
-    let mode = connections.run.downloads.mode();
-    for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
-        let nodes = takers(name, found, (stack, swarm), mode);
-        if nodes.is_empty() || found.source == ImageSource::Local || mode == Mode::Direct {
-            continue;
+impl Found {
+    /// Chooses the source of each new image by what the nodes that may run it can reach. It gets a local name if one of
+    /// those that lack it and cannot pull it has the classic store. The warning is for plans in which a service gets one.
+    pub(crate) async fn fit(
+        self,
+        connections: Connections<'_>,
+        (stack, swarm): (&Stack, &SwarmSnapshot),
+        logins: &Logins,
+    ) -> (Images, Option<Finding>) {
+        let Self { mut images, present } = self;
+        let mut classic = BTreeSet::new();
+        let mode = connections.run.downloads.mode();
+        for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?)))
+        {
+            let nodes = takers(name, found, (stack, swarm), mode);
+            if nodes.is_empty() || found.source == ImageSource::Local || mode == Mode::Direct {
+                continue;
+            }
+            let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
+            let far = if connections.run.downloads.is_bundled(&found.digest) {
+                nodes
+            } else {
+                reach::far(connections, &nodes, &image, logins.to(&image.registry)).await
+            };
+            let real = &image.familiar();
+            let needs_local_name = async |_: &_, api: &Api| {
+                let store = Store::from(Info(&api.info().await?));
+                Ok(store == Store::Classic && !stored(api).await?.iter().any(|it| it.is(real)))
+            };
+            let mut stores = ask_engines(connections, |node| far.contains(node), needs_local_name).await;
+            stores.retain(|_, needs| *needs == Ok(true));
+            found.source = match (far.is_empty(), stores.is_empty()) {
+                (true, _) => ImageSource::Registry,
+                (false, true) => ImageSource::Controller,
+                (false, false) => ImageSource::Local,
+            };
+            classic.extend(stores.into_keys());
         }
-        let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
-        let far = if connections.run.downloads.is_bundled(&found.digest) {
-            nodes
-        } else {
-            reach::far(connections, &nodes, &image, logins.to(&image.registry)).await
-        };
-        let real = &image.familiar();
-        let needs_local_name = async |_: &_, api: &Api| {
-            Ok(store(api).await? == Store::Classic && !stored(api).await?.iter().any(|it| it.is(real)))
-        };
-        let mut stores = ask_engines(connections, |node| far.contains(node), needs_local_name).await;
-        stores.retain(|_, needs| *needs == Ok(true));
-        found.source = match (far.is_empty(), stores.is_empty()) {
-            (true, _) => ImageSource::Registry,
-            (false, true) => ImageSource::Controller,
-            (false, false) => ImageSource::Local,
-        };
-        classic.extend(stores.into_keys());
+        let message = format!(
+            "the classic image store of {} accepts a digest only from a registry, so services get images with the digest \
+             in their tag",
+            list(&Vec::from_iter(&classic))
+        );
+        let help = format!("to keep the real names, {USE_CONTAINERD}");
+        images.extend(present);
+        (images, (!classic.is_empty()).then(|| advice(message, help)))
     }
-    let message = format!(
-        "the classic image store of {} accepts a digest only from a registry, so services get images with the digest \
-         in their tag",
-        list(&Vec::from_iter(&classic))
-    );
-    (!classic.is_empty()).then(|| advice(message, format!("to keep the real names, {USE_CONTAINERD}")))
 }
 
 /// The nodes that may run the services to which an image is new. A node without a line may have joined since a service

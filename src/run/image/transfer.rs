@@ -36,8 +36,8 @@ pub(crate) struct Transfer {
 }
 
 impl Transfer {
-    /// For `skep serve`, which cannot list the images of a node. It has no line in the plan.
-    fn unseen(name: String, need: Need) -> Self {
+    /// A transfer for nodes whose images are not known, as for `skep serve`. It has no line in the plan.
+    pub(super) fn unseen(name: String, need: Need) -> Self {
         let image = Image::read(&name);
         let digest = need.digest;
         Self {

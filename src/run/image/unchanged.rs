@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use skep_agent::host::locked;
 use skep_docker::{Service, SwarmSnapshot};
-use skep_exec::apply::stack::Manager;
 use skep_stack::convert::Stack;
 use skep_stack::image::{Image, has_image};
 use skep_stack::image_store::Stored;
@@ -16,31 +15,23 @@ use skep_stack::login::Logins;
 use skep_stack::plan::{ImageSource, Images, Resolved};
 use tokio::time::timeout;
 
-use super::resolve::registries;
-use crate::run::nodes::connections::Connections;
+use super::resolve::{Lookup, registries};
 
 /// After this time the engine asks, because only the nodes may reach the registry.
 const LIMIT: Duration = Duration::from_secs(4);
 
 /// The answers for those of these names whose services have the newest image.
-pub(super) async fn in_swarm(
-    connections: Connections<'_>,
-    manager: &Manager,
-    (stack, swarm): (&Stack, &SwarmSnapshot),
-    names: &[&str],
-    logins: &Logins,
-) -> Images {
+pub(super) async fn in_swarm(lookup: Lookup<'_>, stack: &Stack, names: &[&str], logins: &Logins) -> Images {
     let mut known =
-        Vec::from_iter(names.iter().filter_map(|name| Some((*name, running(name, stack, swarm)?))));
-    let newest = digests(connections, manager, known.iter().map(|(name, _)| *name).collect(), logins).await;
+        Vec::from_iter(names.iter().filter_map(|name| Some((*name, running(name, stack, lookup.swarm)?))));
+    let newest = digests(lookup, known.iter().map(|(name, _)| *name).collect(), logins).await;
     known.retain(|(name, runs)| newest.get(name) == Some(&runs.digest));
     known.into_iter().map(|(name, runs)| (name.to_owned(), Ok(runs))).collect()
 }
 
 /// The answers for those of these names whose newest image the node of a project has.
 pub(super) async fn on_node(
-    connections: Connections<'_>,
-    manager: &Manager,
+    lookup: Lookup<'_>,
     stored: &[Stored],
     names: Vec<&str>,
     logins: &Logins,
@@ -48,7 +39,7 @@ pub(super) async fn on_node(
     if stored.is_empty() {
         return Images::new();
     }
-    let mut newest = digests(connections, manager, names, logins).await;
+    let mut newest = digests(lookup, names, logins).await;
     newest.retain(|name, digest| stored.iter().any(|image| image.is(&Image::read(name).pinned(digest))));
     let answer = |digest| Ok(Resolved { digest, platforms: Vec::new(), source: ImageSource::Registry });
     newest.into_iter().map(|(name, digest)| (name.to_owned(), answer(digest))).collect()
@@ -56,11 +47,11 @@ pub(super) async fn on_node(
 
 /// Leaves out the names about which this computer gets no answer.
 async fn digests<'n>(
-    connections: Connections<'_>,
-    manager: &Manager,
+    lookup: Lookup<'_>,
     mut names: Vec<&'n str>,
     logins: &Logins,
 ) -> BTreeMap<&'n str, String> {
+    let Lookup { connections, manager, .. } = lookup;
     let silent = &connections.access.silent_registries;
     names.retain(|name| !locked(silent).contains(&Image::read(name).registry));
     if names.is_empty() {
