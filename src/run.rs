@@ -112,6 +112,11 @@ impl<'a> Run<'a> {
         Ok(Self::new(common, inventory, choices, command, journal)?.start(&inventory.nodes, None))
     }
 
+    /// Begins a run that changes hosts, for a command without the options of a plan.
+    fn for_change(common: &'a Common, inventory: &'a Inventory, command: Command) -> Result<Self, Failure> {
+        Self::begin(common, inventory, inputs::choices(common, &Default::default()), command, true)
+    }
+
     /// Begins a run that undoes another one. Without `journal`, it only shows the plan.
     pub(crate) fn undoing(
         common: &'a Common,

@@ -62,6 +62,15 @@ pub(crate) async fn if_agreed(
     flow.is_well()
 }
 
+/// Proposes a plan and executes it. Its problems fail the run. Returns whether everything was done.
+pub(crate) async fn in_full(flow: &mut Workflow<'_>, plan: Plan) -> bool {
+    let has_problems = !plan.problems.is_empty();
+    if if_agreed(flow, DO_THIS, |_| plan).await && has_problems {
+        flow.halt = Some(Halt::Failed);
+    }
+    flow.is_well()
+}
+
 /// Shows a plan, asks and executes it, also after a failure in an earlier plan. Returns whether nothing of it is left.
 pub(crate) async fn whole(flow: &mut Workflow<'_>, plan: Plan) -> bool {
     let decision = gate::for_hosts(flow.connections(), plan).await;

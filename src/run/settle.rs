@@ -64,7 +64,12 @@ pub(crate) async fn await_certainty(flow: &mut Workflow<'_>) {
 /// Waits until a rescued swarm has given up the members that other machines replace. Until then they may be on.
 pub(crate) async fn await_lost_members(flow: &mut Workflow<'_>) {
     let is_clear = |flow: &Workflow<'_>| rivals(flow.view().membership()).is_empty();
-    look_until(flow, Wait::new("the swarm to give up its lost members", waits::START), is_clear).await;
+    look_until(flow, for_lost_members(), is_clear).await;
+}
+
+/// The wait until the swarm counts its lost members as down.
+pub(crate) fn for_lost_members() -> Wait {
+    Wait::new("the swarm to give up its lost members", waits::START)
 }
 
 /// Makes the plan of `up`. If there are problems while the swarm has not settled, for example after a run that was

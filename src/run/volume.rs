@@ -15,10 +15,9 @@ use skep_agent::backup::Purpose;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::volume_backups::failed_runs;
 use skep_plan::plan::backup::BackupAction;
-use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_plan::plan::{Action, Plan, Step};
 use skep_volumes::{ADD_BACKUP, NO_BACKUP};
 
-use crate::run::execute;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
@@ -34,21 +33,9 @@ pub(super) fn is_first_backup(step: &Step) -> bool {
     matches!(step.action, Action::Backup(BackupAction::Copy { purpose: Purpose::Arrived, .. }))
 }
 
-/// Makes the first backups of data on their new nodes, once the services run. Returns whether that is done.
-pub(super) async fn make_first_backups(flow: &mut Workflow<'_>, steps: Vec<Step>) -> bool {
-    let plan = Plan::of(PhaseName::Backup, steps);
-    if plan.is_empty() {
-        return true;
-    }
-    let nodes = arrivals([&plan]);
-    let is_done = execute::part(flow, plan).await;
+/// Reads the hosts again after first backups on these nodes. One that has failed does not fail its run, because the services run.
+pub(super) async fn warn_of_failed_backups(flow: &mut Workflow<'_>, nodes: &BTreeSet<NodeName>) {
     flow.look_again().await;
-    warn_of_failed_backups(flow, &nodes);
-    is_done
-}
-
-/// A first backup does not fail its run, because the services run. Call this after the hosts were read again.
-pub(super) fn warn_of_failed_backups(flow: &Workflow<'_>, nodes: &BTreeSet<NodeName>) {
     for (node, host) in flow.fleet.hosts.iter().filter(|(node, _)| nodes.contains(node)) {
         host.facts.backup.iter().flat_map(|has| failed_runs(node, has)).for_each(|it| flow.run.warn(&it));
     }

@@ -69,6 +69,16 @@ impl<'a> Workflow<'a> {
         Ok(Self { fleet, halt, ..Self::without_hosts(run) })
     }
 
+    /// Opens a run that only reads the hosts, and shows nothing.
+    pub(crate) async fn read_only(
+        common: &'a Common,
+        inventory: &'a Inventory,
+        command: Command,
+    ) -> Result<Self, Failure> {
+        Self::open(Run::quietly(common, inventory, choices(common, &Default::default()), command)?, false)
+            .await
+    }
+
     /// A run that reads no hosts. It connects to a node when it first needs it.
     pub(crate) fn without_hosts(run: Run<'a>) -> Self {
         Self {
@@ -119,7 +129,7 @@ impl<'a> Workflow<'a> {
         nodes: &[NodeName],
     ) -> Result<Self, Failure> {
         known_nodes(inventory, nodes, |unknown| format!("the inventory has no node {unknown}"))?;
-        let mut run = Run::begin(common, inventory, choices(common, &Default::default()), command, true)?;
+        let mut run = Run::for_change(common, inventory, command)?;
         run.words = nodes.iter().map(ToString::to_string).collect();
         Self::open(run, true).await
     }

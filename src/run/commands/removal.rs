@@ -16,7 +16,7 @@ use skep_plan::plan::{Plan, backup, desire, firewall, floating, make, purge};
 
 use crate::run::exit::Halt;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, known_nodes, load, other_version};
+use crate::run::inputs::{known_nodes, load, other_version};
 use crate::run::inventory_change::{InventoryChange, push_advice};
 use crate::run::nodes::{history, old_machines};
 use crate::run::options::Common;
@@ -140,8 +140,7 @@ impl Removal<'_> {
     }
 
     async fn open<'a>(&self, common: &'a Common, inventory: &'a Inventory) -> Result<Workflow<'a>, Failure> {
-        let mut run =
-            Run::begin(common, inventory, choices(common, &Default::default()), Command::NodeRm, true)?;
+        let mut run = Run::for_change(common, inventory, Command::NodeRm)?;
         run.words = self.nodes.iter().map(ToString::to_string).collect();
         if self.remains == Remains::Foreign {
             let keys = |node: &Node| {

@@ -20,13 +20,12 @@ use skep_volumes::choice::{self, Choice};
 use skep_volumes::moves::{self, Move};
 use skep_volumes::{copy, folders};
 
-use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::volume::catalog::{self, History, Sizes, Wanted};
 use crate::run::volume::{arrivals, warn_of_failed_backups, with_backups};
-use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::workflow::Workflow;
 use crate::run::{driver, execute, gate};
 
 /// Copies these volumes, or all. With `check`, the weekly test follows.
@@ -72,7 +71,7 @@ pub(crate) async fn back_up(
     plan.warn(folders::warning(specs, &inventory).filter(|_| names.is_empty()));
     // A backup takes nothing away, so only the loss of a safeguard needs a question.
     if purpose == Purpose::Forced {
-        make(&mut flow, plan).await;
+        execute::in_full(&mut flow, plan).await;
     } else {
         let decision = gate::for_hosts(flow.connections(), plan).await;
         flow.show(decision.plan());
@@ -131,7 +130,7 @@ pub(crate) async fn repair(common: &Common, unrepairable: Unrepairable) -> Resul
     if common.limit.is_empty() && nodes.iter().any(is_damaged) {
         nodes.retain(is_damaged);
     }
-    make(&mut flow, copy::repair(&catalog, &nodes, unrepairable)).await;
+    execute::in_full(&mut flow, copy::repair(&catalog, &nodes, unrepairable)).await;
     Ok(flow.end_for_all().await)
 }
 
@@ -147,9 +146,8 @@ pub(crate) async fn choose(common: &Common, choice: Choice, words: Vec<String>) 
             .await;
     let plan = choice::plan(&catalog, &Choice { volume: catalog.data_name(&choice.volume), ..choice });
     let arrivals = arrivals([&plan]);
-    if make(&mut flow, plan).await && !arrivals.is_empty() {
-        flow.look_again().await;
-        warn_of_failed_backups(&flow, &arrivals);
+    if execute::in_full(&mut flow, plan).await && !arrivals.is_empty() {
+        warn_of_failed_backups(&mut flow, &arrivals).await;
     }
     driver::follow_data(&mut flow).await;
     Ok(flow.end().await)
@@ -166,7 +164,7 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
         catalog::read_for(flow.connections(), &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() })
             .await;
     let wanted = &Move { volume: catalog.data_name(&wanted.volume), ..wanted.clone() };
-    if !make(&mut flow, moves::plan(&catalog, wanted)).await
+    if !execute::in_full(&mut flow, moves::plan(&catalog, wanted)).await
         && flow.halt.is_none()
         && !flow.run.stop.is_asked()
     {
@@ -179,13 +177,4 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
     }
     driver::follow_data(&mut flow).await;
     Ok(flow.end().await)
-}
-
-/// Shows a plan, asks and executes it. Returns whether everything was done.
-async fn make(flow: &mut Workflow<'_>, plan: Plan) -> bool {
-    let has_problems = !plan.problems.is_empty();
-    if execute::if_agreed(flow, DO_THIS, |_| plan).await && has_problems {
-        flow.halt = Some(Halt::Failed);
-    }
-    flow.is_well()
 }

@@ -85,7 +85,11 @@ pub(crate) async fn run(common: &Common, arguments: &Arguments) -> Result<u8, Fa
     let (listed, mut unknown): (Vec<_>, Vec<_>) =
         arguments.nodes.iter().cloned().partition(|node| inventory.node(node).is_some());
     let mut loss = match loss::on_computer(common)? {
-        None if listed.is_empty() => Box::pin(loss_on_nodes(common, &inventory)).await?,
+        // Another computer may have begun it.
+        None if listed.is_empty() => {
+            let flow = Box::pin(Workflow::read_only(common, &inventory, Command::NodeLost)).await?;
+            Absent::of(&flow.view()).loss.unwrap_or_default()
+        }
         known => known.unwrap_or_default(),
     };
     unknown.retain(|node| !loss.nodes.contains(node) && !history::has_had(&common.inventory, node));
@@ -94,8 +98,7 @@ pub(crate) async fn run(common: &Common, arguments: &Arguments) -> Result<u8, Fa
 
     loss = arguments.add_to(loss, &inventory);
     if !listed.is_empty() {
-        let mut run =
-            Run::begin(common, &inventory, choices(common, &Default::default()), Command::NodeLost, true)?;
+        let mut run = Run::for_change(common, &inventory, Command::NodeLost)?;
         run.words.clone_from(&loss.words);
         run.reading.left_out.clone_from(&listed);
         run.policy = policy(listed, Deploys::NoEdit);
@@ -122,13 +125,6 @@ fn policy(given_up: Vec<NodeName>, deploys: Deploys) -> Policy {
     Policy { given_up, deploys, ..super::policy(&Command::NodeLost) }
 }
 
-/// The loss that another computer has begun.
-async fn loss_on_nodes(common: &Common, inventory: &Inventory) -> Result<Loss, Failure> {
-    let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::NodeLost)?;
-    let flow = Workflow::open(run, false).await?;
-    Ok(Absent::of(&flow.view()).loss.unwrap_or_default())
-}
-
 /// The first run. Returns the new inventory, unless the run has halted or a step has failed.
 async fn give_up(
     flow: &mut Workflow<'_>,
@@ -143,10 +139,7 @@ async fn give_up(
     if !flow.is_well() {
         return Ok(None);
     }
-    let (catalog, target) = Box::pin(catalog::of_best_target(flow.connections(), |it| {
-        lost.iter().all(|node| it.states.contains_key(node))
-    }))
-    .await;
+    let (catalog, target) = Box::pin(catalog::with_backups_of(flow.connections(), lost)).await;
     if let Err(refusal) = check(flow, &catalog) {
         flow.refuse(refusal);
         return Ok(None);

@@ -97,7 +97,7 @@ impl Replaced {
         run.policy.given_up = vec![node.clone()];
         let flow = Workflow::open(run, false).await?;
         let connections = flow.connections();
-        let (catalog, target) = catalog::of_best_target(connections, |it| it.states.contains_key(node)).await;
+        let (catalog, target) = catalog::with_backups_of(connections, std::slice::from_ref(node)).await;
         let own = old.stacks.iter().filter(|stack| stack.compose_on.as_ref() == Some(node));
         let mut loss = Loss { projects: own.map(|stack| stack.name.clone()).collect(), ..Loss::default() };
         lost_work::note(connections, &catalog.swarm, &mut loss);

@@ -22,6 +22,7 @@ use crate::run::inputs::{WholeInventory, choices, known_nodes, load_without_file
 use crate::run::options::Common;
 use crate::run::policy::Deploys;
 use crate::run::stages::outlook;
+use crate::run::volume::catalog::{self, History};
 use crate::run::volume::swarm_file;
 use crate::run::workflow::Workflow;
 use crate::run::{exit, settle};
@@ -151,7 +152,12 @@ async fn stored(common: &Common, inventory: &Inventory) -> Result<Vec<u8>, Failu
         return Err(Failure::usage("no file is named, and the inventory has no `backup`")
             .help("name the file that `skep swarm backup` has written"));
     }
-    swarm_file::newest(common, inventory, MOST).await
+    let flow = Workflow::read_only(common, inventory, Command::SwarmRestore).await?;
+    let catalog = catalog::read(flow.connections(), History::Whole).await;
+    swarm_file::fetch(flow.connections(), &catalog, MOST).await?.ok_or_else(|| {
+        Failure::failed("the backups of the volumes have no backup of the swarm")
+            .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")
+    })
 }
 
 /// What the user has to type after `swarm restore`.

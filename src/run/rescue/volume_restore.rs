@@ -14,7 +14,7 @@ use skep_volumes::{Catalog, passed_over, take_over};
 use crate::run::Run;
 use crate::run::commands::volume::restore::carry_out;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, known_nodes};
+use crate::run::inputs::known_nodes;
 use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::volume::backups::{self, Backups};
@@ -34,8 +34,7 @@ pub(crate) async fn run(
     let inventory = with_backups(common)?;
     let target = backups::target(&inventory, selection.target)?;
     known_nodes(&inventory, wanted.on.as_slice(), |unknown| format!("the inventory has no node {unknown}"))?;
-    let mut run =
-        Run::begin(common, &inventory, choices(common, &Default::default()), Command::VolumeRestore, true)?;
+    let mut run = Run::for_change(common, &inventory, Command::VolumeRestore)?;
     run.words = words;
     run.reading.left_out.push(lost.clone());
     let mut flow = Workflow::open(run, true).await?;

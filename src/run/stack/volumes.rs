@@ -15,13 +15,12 @@ use skep_plan::plan::volumes::{OldVolume, recreate};
 use skep_stack::trial::{Volume, is_same, volumes};
 
 use crate::run::execute;
-use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::nodes::connections::Connections;
 use crate::run::options::Common;
 use crate::run::stack::compose::select::refuse;
-use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::workflow::Workflow;
 
 /// The volumes that each node may need.
 type Wanted = BTreeMap<NodeName, BTreeSet<Volume>>;
@@ -52,10 +51,7 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let held = leave_out_held(flow.connections(), &mut old).await?;
     let mut plan = recreate(&flow.view(), &old);
     plan.problems.extend(held);
-    let has_problems = !plan.problems.is_empty();
-    if execute::if_agreed(&mut flow, DO_THIS, |_| plan).await && has_problems {
-        flow.halt = Some(Halt::Failed);
-    }
+    execute::in_full(&mut flow, plan).await;
     Ok(flow.end().await)
 }
 

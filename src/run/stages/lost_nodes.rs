@@ -6,7 +6,6 @@ use skep_base::words::list;
 use skep_docker::Availability;
 use skep_event::part::{Intention, Part};
 use skep_plan::absent::Loss;
-use skep_plan::cluster::waits;
 use skep_plan::loss::swarm;
 use skep_plan::plan::backup::{self, BackupAction};
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
@@ -14,7 +13,6 @@ use skep_stack::compose::Note;
 use skep_volumes::lost_data::{LostData, Needs};
 use skep_volumes::passed_over;
 use skep_volumes::restore::{self, Restore};
-use skep_wait::Wait;
 
 use super::{Agenda, Outcome, what_ran};
 use crate::run::nodes::{old_machines, restored_swarm};
@@ -29,7 +27,7 @@ use crate::run::{execute, settle};
 /// Takes the records of the lost nodes out of the swarm.
 pub(super) async fn forget(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
     let lost = &agenda.loss.nodes;
-    let wait = Wait::new("the swarm to give up its lost members", waits::START);
+    let wait = settle::for_lost_members();
     settle::look_until(flow, wait, |flow| swarm::still_counted(&flow.view(), lost).is_empty()).await;
     let plan = swarm::forget(&flow.view(), lost);
     if plan.is_empty() {
@@ -58,10 +56,7 @@ pub(super) async fn restore_data(flow: &mut Workflow<'_>, agenda: &mut Agenda) -
         return Outcome::Done;
     }
     old_machines::remember(flow.connections(), machines).await;
-    let (catalog, target) = &catalog::of_best_target(flow.connections(), |it| {
-        lost.iter().all(|node| it.states.contains_key(node))
-    })
-    .await;
+    let (catalog, target) = &catalog::with_backups_of(flow.connections(), lost).await;
     let with_backups = Vec::from_iter(lost.iter().filter(|node| catalog.states.contains_key(node)));
     let backups = LostBackups { nodes: with_backups.clone(), target: *target };
     let is_arriving = |name: &str| what_ran::is_arriving(flow.connections(), &agenda.loss, name);

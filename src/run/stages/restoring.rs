@@ -2,11 +2,10 @@
 
 use skep_base::words::list;
 use skep_docker::MemberState;
-use skep_plan::cluster::{Finding, restoring, waits};
+use skep_plan::cluster::{Finding, restoring};
 use skep_plan::plan::swarm::{outsiders, rescue};
 use skep_plan::plan::{Plan, firewall};
 use skep_volumes::{Repositories, old_labels};
-use skep_wait::Wait;
 
 use super::{Agenda, Outcome, services};
 use crate::run::exit::Halt;
@@ -21,8 +20,7 @@ pub(crate) async fn correct_labels(flow: &mut Workflow<'_>) -> bool {
     let knows_all = |flow: &Workflow<'_>| {
         flow.view().membership().records().all(|record| record.state != MemberState::Unknown)
     };
-    settle::look_until(flow, Wait::new("the swarm to give up its lost members", waits::START), knows_all)
-        .await;
+    settle::look_until(flow, settle::for_lost_members(), knows_all).await;
     let Some(via) = flow.view().manager() else { return false };
     let catalog = catalog::read(flow.connections(), History::Whole).await;
     let names = flow.run.inventory.nodes.iter().map(|node| &node.name);

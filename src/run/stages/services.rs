@@ -3,6 +3,7 @@
 use skep_base::words::list;
 use skep_event::part::Intention;
 use skep_inventory::model::Inventory;
+use skep_plan::plan::{PhaseName, Plan};
 
 use super::{Agenda, Outcome, Stage, outlook, restoring};
 use crate::run::execute;
@@ -27,8 +28,16 @@ pub(super) async fn follow_data(flow: &mut Workflow<'_>) -> Outcome {
     Outcome::of(pins::follow_restored(flow).await)
 }
 
+/// Makes the first backups of data on their new nodes, once the services run.
 pub(super) async fn back_up_arrivals(flow: &mut Workflow<'_>, agenda: &mut Agenda) -> Outcome {
-    Outcome::of(volume::make_first_backups(flow, std::mem::take(&mut agenda.first_backups)).await)
+    let plan = Plan::of(PhaseName::Backup, std::mem::take(&mut agenda.first_backups));
+    if plan.is_empty() {
+        return Outcome::Done;
+    }
+    let nodes = volume::arrivals([&plan]);
+    let is_done = execute::part(flow, plan).await;
+    volume::warn_of_failed_backups(flow, &nodes).await;
+    Outcome::of(is_done)
 }
 
 pub(super) async fn prepare_standbys(flow: &Workflow<'_>) -> Outcome {

@@ -44,22 +44,30 @@ pub(crate) async fn read_for(connections: Connections<'_>, wanted: &Wanted<'_>) 
     complete(connections, sources).await
 }
 
-/// That of the first target that `has_copies`, or else of the first one, with its number.
-pub(crate) async fn of_best_target(
+/// The catalog of the first target that `has_copies`, or else of the first one, with its number. `first` was read as `wanted`.
+pub(crate) async fn best_target(
     connections: Connections<'_>,
+    first: Catalog,
+    wanted: Wanted<'_>,
     has_copies: impl Fn(&Catalog) -> bool,
 ) -> (Catalog, usize) {
-    let first = read(connections, History::Whole).await;
     if has_copies(&first) {
         return (first, 0);
     }
     for target in 1..connections.run.inventory.backup.as_ref().map_or(0, |backup| backup.targets().count()) {
-        let further = read_for(connections, &Wanted { target, ..Wanted::default() }).await;
+        let further = read_for(connections, &Wanted { target, ..wanted }).await;
         if has_copies(&further) {
             return (further, target);
         }
     }
     (first, 0)
+}
+
+/// The [`best_target`] for the backups of these nodes.
+pub(crate) async fn with_backups_of(connections: Connections<'_>, nodes: &[NodeName]) -> (Catalog, usize) {
+    let first = read(connections, History::Whole).await;
+    let has_all = |catalog: &Catalog| nodes.iter().all(|node| catalog.states.contains_key(node));
+    best_target(connections, first, Wanted::default(), has_all).await
 }
 
 /// The catalog for a deployment, which may have read no host. It does not wait for nodes that the swarm has given up.

@@ -5,22 +5,17 @@
 
 use skep_agent::backup::places::{JOBS, SWARM_FILE};
 use skep_agent::host::Fault;
-use skep_event::Command;
 use skep_exec::apply::backup::stored_swarm;
-use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::model::NodeName;
 use skep_plan::cluster::ClusterView;
 use skep_plan::cluster::volume_backups::age;
 use skep_plan::plan::backup::BackupAction;
 use skep_plan::plan::{Action, PhaseName, Plan, Step};
 use skep_volumes::Catalog;
 
-use super::catalog::{self, History};
-use crate::run::Run;
+use super::catalog;
 use crate::run::execute;
-use crate::run::failure::Failure;
-use crate::run::inputs::choices;
 use crate::run::nodes::connections::Connections;
-use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 
 /// The plan that stores the file in the repository of a manager. None if the backups are not set up there.
@@ -42,22 +37,7 @@ pub(in crate::run) async fn keep(
     Ok(())
 }
 
-/// The newest file in the repositories of all nodes. It must not have more than `most` bytes.
-pub(in crate::run) async fn newest(
-    common: &Common,
-    inventory: &Inventory,
-    most: u64,
-) -> Result<Vec<u8>, Failure> {
-    let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::SwarmRestore)?;
-    let flow = Workflow::open(run, false).await?;
-    let catalog = catalog::read(flow.connections(), History::Whole).await;
-    fetch(flow.connections(), &catalog, most).await?.ok_or_else(|| {
-        Failure::failed("the backups of the volumes have no backup of the swarm")
-            .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")
-    })
-}
-
-/// The same in a run that has read the repositories. None if they have no such file.
+/// The newest file in the repositories of all nodes. It must not have more than `most` bytes. None if they have no such file.
 pub(in crate::run) async fn fetch(
     connections: Connections<'_>,
     catalog: &Catalog,

@@ -15,7 +15,7 @@ use skep_plan::plan::{PhaseName, Plan};
 use super::{Remains, Removal};
 use crate::run::Run;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, known_nodes};
+use crate::run::inputs::known_nodes;
 use crate::run::nodes::{self, history};
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
@@ -28,11 +28,7 @@ pub(super) async fn purge(common: &Common, inventory: &Inventory, word: &NodeNam
             format!("the inventory has no node `{unknown}`")
         })?;
     }
-    let home = Workflow::open(
-        Run::quietly(common, inventory, choices(common, &Default::default()), Command::Status)?,
-        false,
-    )
-    .await?;
+    let home = Workflow::read_only(common, inventory, Command::Status).await?;
     Box::pin(purge_beside(&home, word)).await
 }
 

@@ -10,7 +10,6 @@ use skep_volumes::restore::{self, Restore};
 use skep_volumes::snapshots::Listed;
 use skep_volumes::{Catalog, Repositories};
 
-use super::make;
 use crate::run::exit::Halt;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
@@ -51,9 +50,8 @@ pub(crate) async fn restore(
             Err(refusal) => Plan::refused(vec![refusal]),
         };
         let nodes = arrivals([&plan]);
-        if make(&mut flow, plan).await {
-            flow.look_again().await;
-            warn_of_failed_backups(&flow, &nodes);
+        if execute::in_full(&mut flow, plan).await {
+            warn_of_failed_backups(&mut flow, &nodes).await;
         }
         return Ok(flow.end().await);
     }
@@ -84,8 +82,7 @@ pub(crate) async fn carry_out(flow: &mut Workflow<'_>, wanted: &Restore, plan: P
             failed.push(part);
         }
     }
-    flow.look_again().await;
-    warn_of_failed_backups(flow, &arrivals(parts));
+    warn_of_failed_backups(flow, &arrivals(parts)).await;
     let restored: Vec<_> = parts.iter().flat_map(Plan::steps).map(|(_, step)| &step.node).collect();
     let hosts = flow.fleet.hosts.iter().filter(|(node, _)| restored.contains(node));
     let is_meant = |name: &String| {

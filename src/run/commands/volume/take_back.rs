@@ -51,7 +51,8 @@ pub(crate) async fn run(
     let first = Box::pin(catalog::read_for(flow.connections(), &read)).await;
     let (stack, names) = named_services(&inventory, &first, stack, services)?;
     let stack = &stack;
-    let (catalog, target) = Box::pin(find_backups(flow.connections(), first, &names)).await;
+    let has_all = |catalog: &Catalog| names.iter().all(|name| !catalog.saved_for(name).is_empty());
+    let (catalog, target) = Box::pin(catalog::best_target(flow.connections(), first, read, has_all)).await;
     if let Some(project) = Selection::of(&inventory, stack, &names) {
         if let Err(failure) =
             Box::pin(of_project(&mut flow, (&catalog, target), &project, &names, *timeout)).await
@@ -112,22 +113,6 @@ fn named_services(
         None => select::service(&catalog.swarm, &name)?.labels().stack().unwrap_or_default(),
     };
     Ok((stack.to_owned(), vec![name]))
-}
-
-/// The catalog of the first target that has backups from before the updates of these services, with its number.
-async fn find_backups(connections: Connections<'_>, first: Catalog, services: &[String]) -> (Catalog, usize) {
-    let read = async |target| {
-        catalog::read_for(connections, &Wanted { sizes: Sizes::Yes, target, ..Wanted::default() }).await
-    };
-    let has_all = |catalog: &Catalog| services.iter().all(|service| !catalog.saved_for(service).is_empty());
-    let targets = connections.run.inventory.backup.as_ref().map_or(0, |backup| backup.targets().count());
-    for target in (1..targets).filter(|_| !has_all(&first)) {
-        let further = read(target).await;
-        if has_all(&further) {
-            return (further, target);
-        }
-    }
-    (first, 0)
 }
 
 /// Gives the nodes the images and the files that the services will have.

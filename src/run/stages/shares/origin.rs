@@ -18,7 +18,7 @@ use skep_volumes::{Repositories, lost_data, shares};
 
 use crate::run::nodes::connections::Connections;
 use crate::run::volume::backups::Backups;
-use crate::run::volume::catalog;
+use crate::run::volume::catalog::{self, History, Wanted};
 
 pub(super) enum Origin {
     /// The old server answers.
@@ -138,8 +138,9 @@ async fn in_backups(
 ) -> Result<Option<Origin>, Finding> {
     let share = found.share;
     let volume = format!("{SHARE}{}", share.name);
-    let (catalog, target) =
-        catalog::of_best_target(connections, |catalog| shares::newest(catalog, share).is_some()).await;
+    let first = catalog::read(connections, History::Whole).await;
+    let has_copy = |catalog: &_| shares::newest(catalog, share).is_some();
+    let (catalog, target) = catalog::best_target(connections, first, Wanted::default(), has_copy).await;
     let Some((of, last)) = shares::newest(&catalog, share) else {
         let may_have_copy = found.was_served() || connections.run.policy.gives_nodes_up();
         return match &catalog.repositories {
