@@ -128,7 +128,7 @@ pub(crate) async fn verify(
     }
     let Differences { lasting, mut passing, aside } = settled_differences(flow, differences).await;
     let newcomers = flow.fleet.joined.clone();
-    let closed = joined::findings(&flow.run, &mut flow.fleet, &newcomers).await;
+    let closed = joined::findings(flow, &newcomers).await;
     if !closed.is_empty() {
         due::note(flow, Check::Ports, &closed);
     }

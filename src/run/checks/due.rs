@@ -48,7 +48,7 @@ pub(crate) async fn try_network_again(flow: &mut Workflow<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
     if Check::Ports.is_due(&flow.view()) && !flow.checked.contains_key(&Check::Ports) {
         let members = members(flow);
-        found = joined::try_again(&flow.run, &mut flow.fleet, &members).await;
+        found = joined::try_again(flow, &members).await;
         note(flow, Check::Ports, &found);
     }
     if Check::Overlay.is_due(&flow.view()) && !flow.differences.iter().any(|one| one.is_of_overlay) {

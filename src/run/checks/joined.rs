@@ -10,7 +10,7 @@ use skep_plan::cluster::membership::NodeStanding;
 use skep_plan::plan::Plan;
 
 use crate::run::checks::probes;
-use crate::run::{Fleet, Run};
+use crate::run::workflow::Workflow;
 
 /// The nodes that join the swarm in a plan.
 pub(crate) fn newcomers(plan: &Plan) -> impl Iterator<Item = NodeName> {
@@ -18,31 +18,27 @@ pub(crate) fn newcomers(plan: &Plan) -> impl Iterator<Item = NodeName> {
 }
 
 /// What stops containers on the `joined` nodes and on other members from reaching each other.
-pub(crate) async fn findings(run: &Run<'_>, fleet: &mut Fleet, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
+pub(crate) async fn findings(flow: &mut Workflow<'_>, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
     if joined.is_empty() {
         return Vec::new();
     }
-    let view = run.view(fleet);
+    let view = flow.view();
     // A join fails at the first closed port, and the user needs to know all of them.
     let has_failed = |node| {
         !matches!(view.membership().standing(node), NodeStanding::Member { .. } | NodeStanding::Unknown(_))
     };
     let reach = if joined.iter().any(has_failed) {
-        probes::reach::drive(&view, &fleet.sessions).await
+        probes::reach::drive(&view, &flow.fleet.sessions).await
     } else {
-        probes::reach::drive_newcomers(&view, &fleet.sessions, joined).await
+        probes::reach::drive_newcomers(&view, &flow.fleet.sessions, joined).await
     };
-    judge(run, fleet, &reach, joined).await
+    judge(flow, &reach, joined).await
 }
 
 /// The same for members whose ports were closed before. A port that cannot be tried does not count as open.
-pub(crate) async fn try_again(
-    run: &Run<'_>,
-    fleet: &mut Fleet,
-    members: &BTreeSet<NodeName>,
-) -> Vec<Finding> {
-    let reach = probes::reach::drive_newcomers(&run.view(fleet), &fleet.sessions, members).await;
-    let mut findings = judge(run, fleet, &reach, members).await;
+pub(crate) async fn try_again(flow: &mut Workflow<'_>, members: &BTreeSet<NodeName>) -> Vec<Finding> {
+    let reach = probes::reach::drive_newcomers(&flow.view(), &flow.fleet.sessions, members).await;
+    let mut findings = judge(flow, &reach, members).await;
     findings.extend(reach.tries.iter().find_map(untried));
     findings
 }
@@ -53,7 +49,8 @@ fn untried(one: &Try) -> Option<Finding> {
     Some(Finding::of(&one.to, message, "run `skep audit`"))
 }
 
-async fn judge(run: &Run<'_>, fleet: &mut Fleet, reach: &Reach, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
+async fn judge(flow: &mut Workflow<'_>, reach: &Reach, joined: &BTreeSet<NodeName>) -> Vec<Finding> {
+    let Workflow { run, fleet, .. } = flow;
     let findings = skep_audit::joined::findings(&run.view(fleet), reach, joined);
     if findings.is_empty() {
         return findings;

@@ -13,7 +13,7 @@ use skep_volumes::lost_data::Needs;
 use crate::run::failure::Failure;
 use crate::run::nodes::connections::Connections;
 use crate::run::stack::Stacks;
-use crate::run::stack::compose::saved::{self, LostBackups, SavedVersions};
+use crate::run::stack::compose::saved::{self, SavedVersions};
 use crate::run::stages::what_ran;
 
 /// Adds what the lost nodes have done, which the new inventory and the swarm will not know.
@@ -68,8 +68,8 @@ pub(super) async fn read_projects(
             || catalog.swarm.members.is_empty() && what_ran::has_project(connections, name) == Some(false)
     };
     let (stacks, _) = Stacks::readable(run.common, run.inventory, |stack| may_be_lost(&stack.name));
-    let nodes = run.policy.given_up.iter().filter(|node| catalog.states.contains_key(node)).collect();
-    let saved = saved::read(connections, LostBackups { nodes, target }, &stacks, may_be_lost).await?;
+    let nodes: Vec<_> = run.policy.given_up.iter().filter(|node| catalog.states.contains_key(node)).collect();
+    let saved = saved::read(connections, &nodes, target, &stacks, may_be_lost).await?;
     loss.projects.extend(saved.keys().cloned());
     let document = |name: &String| match saved.get(name) {
         Some(version) => Some(version.document.clone()),

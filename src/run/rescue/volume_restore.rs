@@ -100,7 +100,7 @@ async fn read(
     let (catalog, listed) = tokio::join!(catalog::read_for(connections, &of_target), list);
     let routes = take_over::routes(&catalog, lost, wanted.on.as_ref());
     let mut backups = Backups::new(connections, &catalog, target).knowing(repository, listed);
-    let (chosen, warnings) = choose(&mut backups, &catalog, routes, wanted, selection).await;
+    let (chosen, warnings) = choose(&mut backups, routes, wanted, selection).await;
     Copies { catalog, chosen, warnings }
 }
 

@@ -17,7 +17,7 @@ use skep_volumes::restore::{self, Restore};
 use super::{Agenda, Outcome, what_ran};
 use crate::run::nodes::{old_machines, restored_swarm};
 use crate::run::planned::Planned;
-use crate::run::stack::compose::saved::{self, LostBackups};
+use crate::run::stack::compose::saved;
 use crate::run::volume::backups::Backups;
 use crate::run::volume::selection::{Selection, choose};
 use crate::run::volume::{self, catalog};
@@ -58,9 +58,8 @@ pub(super) async fn restore_data(flow: &mut Workflow<'_>, agenda: &mut Agenda) -
     old_machines::remember(flow.connections(), machines).await;
     let (catalog, target) = &catalog::with_backups_of(flow.connections(), lost).await;
     let with_backups = Vec::from_iter(lost.iter().filter(|node| catalog.states.contains_key(node)));
-    let backups = LostBackups { nodes: with_backups.clone(), target: *target };
     let is_arriving = |name: &str| what_ran::is_arriving(flow.connections(), &agenda.loss, name);
-    match saved::read(flow.connections(), backups, &agenda.stacks, is_arriving).await {
+    match saved::read(flow.connections(), &with_backups, *target, &agenda.stacks, is_arriving).await {
         Ok(versions) => agenda.saved_projects = versions,
         Err(failure) => {
             flow.run.print_failure(&failure);
@@ -92,8 +91,7 @@ pub(super) async fn restore_data(flow: &mut Workflow<'_>, agenda: &mut Agenda) -
 
     let wanted = &Restore::default();
     let mut backups = Backups::new(flow.connections(), catalog, *target);
-    let (chosen, warnings) =
-        choose(&mut backups, catalog, lost_data.routes(), wanted, &Selection::default()).await;
+    let (chosen, warnings) = choose(&mut backups, lost_data.routes(), wanted, &Selection::default()).await;
     let (mut plan, parts) = restore::plans(catalog, wanted, chosen);
     plan.warn(warnings);
     let mut went_well = plan.problems.is_empty();

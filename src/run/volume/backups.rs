@@ -32,8 +32,8 @@ pub(crate) fn target(inventory: &Inventory, typed: Option<usize>) -> Result<usiz
 
 /// Reads each repository once.
 pub(crate) struct Backups<'a> {
-    connections: Connections<'a>,
-    catalog: &'a Catalog,
+    pub(in crate::run) connections: Connections<'a>,
+    pub(in crate::run) catalog: &'a Catalog,
     target: usize,
     read: BTreeMap<NodeName, Result<Value, Fault>>,
 }

@@ -20,11 +20,11 @@ pub(crate) struct Selection {
 /// The backup for each route, and the warnings about newer ones that it does not take.
 pub(in crate::run) async fn choose(
     backups: &mut Backups<'_>,
-    catalog: &Catalog,
     routes: Vec<Result<Route, Finding>>,
     wanted: &Restore,
     selection: &Selection,
 ) -> (Vec<Result<(Route, Listed), Finding>>, Vec<Finding>) {
+    let catalog = backups.catalog;
     let mut chosen = Vec::new();
     let mut warnings = Vec::new();
     let is_plain = selection.target.is_none() && selection.moment.is_none() && wanted.of.is_none();

@@ -42,8 +42,7 @@ pub(crate) async fn restore(
         ..wanted.clone()
     };
     let mut backups = Backups::new(flow.connections(), &catalog, target);
-    let (chosen, warnings) =
-        choose(&mut backups, &catalog, restore::routes(&catalog, wanted), wanted, selection).await;
+    let (chosen, warnings) = choose(&mut backups, restore::routes(&catalog, wanted), wanted, selection).await;
     if let (Some(path), Some(Ok(backup))) = (&selection.path, chosen.first()) {
         let plan = match files(flow.connections(), &backup.0.volume, &backup.1, path).await {
             Ok(_) => restore::part(&catalog, backup, path),

@@ -65,7 +65,7 @@ pub(crate) async fn run(
     let saved = saved(flow.connections(), &catalog, &names, image_of);
     let rejected = image_changes(saved.as_deref().unwrap_or_default(), image_of);
     let (plan, specs) = match saved {
-        Ok(saved) => plan(flow.connections(), (&catalog, target), &saved).await,
+        Ok(saved) => plan(Backups::new(flow.connections(), &catalog, target), &saved).await,
         Err(refusal) => (Plan::refused(vec![refusal]), Vec::new()),
     };
     let restore = plan.clone();
@@ -176,7 +176,7 @@ async fn of_project(
         }
     };
     let version = earlier_version(project, &selected, &saved)?;
-    let mut plan = restore_plan(flow.connections(), (catalog, target), &saved).await;
+    let mut plan = restore_plan(Backups::new(flow.connections(), catalog, target), &saved).await;
     for (service, saved) in saved.iter().filter_map(|(name, saved)| Some((service(name)?, saved))) {
         let previous = selected.on_node.previous.as_ref().and_then(|version| version.service(service.key));
         plan.warn(
@@ -281,18 +281,14 @@ fn refuse_if_it_fails(swarm: &SwarmSnapshot, name: &str) -> Result<(), Finding> 
     Err(Finding::of_service(name, statement, help))
 }
 
-async fn restore_plan(
-    connections: Connections<'_>,
-    (catalog, target): (&Catalog, usize),
-    saved: &[(&str, Saved<'_>)],
-) -> Plan {
-    let mut backups = Backups::new(connections, catalog, target);
+async fn restore_plan(mut backups: Backups<'_>, saved: &[(&str, Saved<'_>)]) -> Plan {
+    let catalog = backups.catalog;
     let mut wanted = Restore { is_rollback: true, ..Restore::default() };
     let mut chosen = Vec::new();
     for (_, saved) in saved {
         if !wanted.volumes.iter().any(|volume| volume == saved.volume) {
             wanted.volumes.push(saved.volume.to_owned());
-            chosen.push(backup(&mut backups, catalog, saved).await);
+            chosen.push(backup(&mut backups, saved).await);
         }
     }
     let mut plan = restore::plan(catalog, &wanted, chosen);
@@ -302,12 +298,9 @@ async fn restore_plan(
 }
 
 /// The plan, and the specifications of the services that get another image.
-async fn plan(
-    connections: Connections<'_>,
-    (catalog, target): (&Catalog, usize),
-    saved: &[(&str, Saved<'_>)],
-) -> (Plan, Vec<Spec>) {
-    let mut plan = restore_plan(connections, (catalog, target), saved).await;
+async fn plan(backups: Backups<'_>, saved: &[(&str, Saved<'_>)]) -> (Plan, Vec<Spec>) {
+    let Backups { connections, catalog, .. } = backups;
+    let mut plan = restore_plan(backups, saved).await;
     let mut specs = Vec::new();
     let mut changed = saved.to_vec();
     changed.retain(|(service, saved)| catalog.image_of(service) != Some(saved.image));
@@ -334,14 +327,10 @@ fn about_settings(service: &str, go_back: bool) -> String {
     }
 }
 
-async fn backup(
-    backups: &mut Backups<'_>,
-    catalog: &Catalog,
-    saved: &Saved<'_>,
-) -> Result<(Route, Listed), Finding> {
+async fn backup(backups: &mut Backups<'_>, saved: &Saved<'_>) -> Result<(Route, Listed), Finding> {
     let wanted =
         Restore { volumes: vec![saved.volume.to_owned()], of: Some(saved.of.clone()), ..Restore::default() };
-    let route = restore::routes(catalog, &wanted).remove(0)?;
+    let route = restore::routes(backups.catalog, &wanted).remove(0)?;
     let listed = backups.choose(&route, Some(&Moment::Id(saved.snapshot.id.clone())), true).await?;
     // The service gets that image too, so the restore must not warn of it.
     Ok((route, Listed { image: None, ..listed }))

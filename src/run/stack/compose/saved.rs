@@ -18,17 +18,12 @@ use crate::run::volume::catalog;
 /// The versions, by the names of their projects.
 pub(crate) type SavedVersions = BTreeMap<String, SavedVersion>;
 
-/// The backups of some nodes at one target.
-pub(crate) struct LostBackups<'a> {
-    pub(crate) nodes: Vec<&'a NodeName>,
-    pub(crate) target: usize,
-}
-
-/// The newest version of each project that `is_wanted`. `stacks` have the files that are too large for it. Sends no request if
-/// none is wanted.
+/// The newest version of each project that `is_wanted`, in the backups of these nodes at one target. `stacks` have the files that
+/// are too large for it. Sends no request if none is wanted.
 pub(crate) async fn read(
     connections: Connections<'_>,
-    LostBackups { nodes, target }: LostBackups<'_>,
+    nodes: &[&NodeName],
+    target: usize,
     stacks: &Stacks,
     is_wanted: impl Fn(&str) -> bool,
 ) -> Result<SavedVersions, Failure> {
