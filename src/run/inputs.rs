@@ -14,7 +14,6 @@ use skep_view::report::{Cue, Printer};
 use crate::run::console::file_warnings;
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::inventory_change::InventoryChange;
 use crate::run::options::{Caller, Changing, Common};
 
 /// Reads an inventory, but not the other files that it names. If it is a file of another tool, the error names the
@@ -136,11 +135,6 @@ impl WholeInventory {
     /// Reads the inventory of `--inventory`, and prints what is wrong with it.
     pub(crate) async fn load(common: &Common) -> Result<Self, Failure> {
         Self::of(common, read_and_warn(common)?).await
-    }
-
-    /// The inventory as it will be after a change of its file.
-    pub(crate) async fn after(common: &Common, change: &InventoryChange<'_>) -> Result<Self, Failure> {
-        Self::of(common, change.inventory.clone()).await
     }
 
     /// Reads the other files of an inventory that the caller has read.

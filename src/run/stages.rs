@@ -164,7 +164,7 @@ impl Stage {
             Absences => Box::pin(absences::apply(flow, agenda)),
             Standbys => Box::pin(services::prepare_standbys(flow)),
             Serve => Box::pin(serve_setup::apply(flow)),
-            FloatingAddresses => Box::pin(floating::apply(flow)),
+            FloatingAddresses => Box::pin(async { Outcome::of(floating::await_carriers(flow).await) }),
             FirstBackups => Box::pin(services::back_up_arrivals(flow, agenda)),
             LateImages => Box::pin(swarm::supply_again(flow, agenda)),
             PlacedFiles => Box::pin(services::restart_stale(flow, agenda)),

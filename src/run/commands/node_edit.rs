@@ -17,7 +17,7 @@ pub(crate) async fn bring_up(
     adapt: impl FnOnce(Request<'_>) -> Request<'_>,
 ) -> Result<u8, Failure> {
     let limited = &Common { limit: nodes, ..common.clone() };
-    let inventory = &WholeInventory::after(limited, change).await?;
+    let inventory = &WholeInventory::of(limited, change.inventory.clone()).await?;
     let mut before = None;
     if common.limit.is_empty() {
         before = Some(other_version(common, read_quietly(common)?, inventory).await?);

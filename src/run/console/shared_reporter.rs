@@ -1,9 +1,10 @@
 //! The reporter of a run. Everything that sends events or asks the user shares it.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
+use std::sync::{Arc, Mutex, TryLockError};
 use std::time::Duration;
 
+use skep_agent::host::locked;
 use skep_event::Event;
 use skep_view::report::{Cue, Reporter, Status};
 use tokio::task::JoinSet;
@@ -25,13 +26,13 @@ impl SharedReporter {
 
     /// Shows an event, at once or after the current question to the user.
     pub(crate) fn event(&self, event: Event) {
-        self.waiting().push_back(event);
+        locked(&self.0.waiting).push_back(event);
         self.catch_up();
     }
 
     /// Gives the reporter a hint about the events.
     pub(crate) fn cue(&self, cue: Cue) {
-        let mut reporter = self.lock();
+        let mut reporter = locked(&self.0.reporter);
         while let Some(event) = self.next() {
             reporter.event(&event);
         }
@@ -58,19 +59,19 @@ impl SharedReporter {
 
     /// Shows `status`, the result of the run.
     pub(crate) fn status(&self, status: &Status) {
-        self.lock().status(status);
+        locked(&self.0.reporter).status(status);
     }
 
     /// Shows what an audit found, the result of the run.
     pub(crate) fn audit(&self, report: &skep_audit::Report, since: Option<&skep_audit::Changes>) {
-        self.lock().audit(report, since);
+        locked(&self.0.reporter).audit(report, since);
     }
 
     /// Calls `ask` while the reporter shows nothing. `ask` may write to the terminal and read from it. Only one
     /// question is asked at a time.
     pub(crate) fn pause<T>(&self, ask: impl FnOnce() -> T) -> Option<T> {
         let (mut ask, mut answer) = (Some(ask), None);
-        self.lock().pause(&mut || answer = ask.take().map(|ask| ask()));
+        locked(&self.0.reporter).pause(&mut || answer = ask.take().map(|ask| ask()));
         self.catch_up();
         answer
     }
@@ -78,7 +79,7 @@ impl SharedReporter {
     /// Shows the waiting events, unless another task is already doing that.
     fn catch_up(&self) {
         // Checks again after the lock is released, because senders in between found it taken.
-        while !self.waiting().is_empty() {
+        while !locked(&self.0.waiting).is_empty() {
             let mut reporter = match self.0.reporter.try_lock() {
                 Ok(reporter) => reporter,
                 Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
@@ -91,15 +92,7 @@ impl SharedReporter {
     }
 
     fn next(&self) -> Option<Event> {
-        self.waiting().pop_front()
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, VecDeque<Event>> {
-        self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Box<dyn Reporter + Send>> {
-        self.0.reporter.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.0.waiting).pop_front()
     }
 }
 

@@ -1,10 +1,10 @@
 //! Reads the state of the hosts. If the run may change them, it takes their run locks first.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use skep_agent::host::Fault;
+use skep_agent::host::{Fault, locked};
 use skep_agent::resource::Key;
 use skep_agent::wire::{Claim, LockOwner};
 use skep_event::Event;
@@ -135,19 +135,18 @@ impl<'a> Run<'a> {
         lock: bool,
         look: &mut Readings,
     ) -> Result<Vec<(NodeName, LockOwner)>, Failure> {
-        let down = Mutex::new(BTreeMap::new());
-        let down = || down.lock().unwrap_or_else(PoisonError::into_inner);
+        let down = &Mutex::new(BTreeMap::new());
         let survey = |node, session| async move {
             let (name, seen, at) = self.see(node, session, lock).await;
             if let Ok((_, host)) = &seen {
                 for node in host.members_that_are_down() {
                     let is_away = away::known_to(host).any(|own| own == node);
-                    down().insert(node, if is_away { GLANCE } else { fleet::SILENCE });
+                    locked(down).insert(node, if is_away { GLANCE } else { fleet::SILENCE });
                 }
             }
             (name, seen, at)
         };
-        let limit = |name: &NodeName| down().get(name).copied();
+        let limit = |name: &NodeName| locked(down).get(name).copied();
         let surveys =
             skep_exec::connect_unless_silent(nodes, options, Arc::clone(&self.sink), limit, survey).await;
         let mut busy = Vec::new();

@@ -7,8 +7,7 @@ use skep_event::{Event, Sink};
 use tokio::sync::OwnedMutexGuard;
 
 /// Gives the turns in the order in which they are asked for.
-#[derive(Clone, Default)]
-pub(super) struct Queue(Arc<tokio::sync::Mutex<()>>);
+pub(super) type Queue = Arc<tokio::sync::Mutex<()>>;
 
 /// The turn of one stack.
 pub(crate) struct Turn {
@@ -18,13 +17,13 @@ pub(crate) struct Turn {
 
 impl Turn {
     pub(super) fn new(queue: &Queue) -> Self {
-        Self { queue: queue.clone(), held: Arc::default() }
+        Self { queue: Arc::clone(queue), held: Arc::default() }
     }
 
     /// Waits for it, unless the stack has it already.
     pub(super) async fn take(&self) {
         if locked(&self.held).is_none() {
-            let guard = Arc::clone(&self.queue.0).lock_owned().await;
+            let guard = Arc::clone(&self.queue).lock_owned().await;
             *locked(&self.held) = Some(guard);
         }
     }

@@ -2,7 +2,7 @@
 //! only plan for hosts that it can distinguish.
 
 use skep_event::part::{Intention, Part};
-use skep_gate::Allowed;
+use skep_gate::{Allowed, Decision};
 use skep_plan::plan::{self, Plan};
 
 use super::{Agenda, Outcome, Stage, outlook};
@@ -11,14 +11,9 @@ use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{execute, gate};
 
 pub(super) async fn apply(flow: &mut Workflow<'_>, agenda: &Agenda) -> Outcome {
-    if repair(flow, agenda).await { Outcome::Done } else { Outcome::Open }
-}
-
-/// Returns whether the run continues.
-async fn repair(flow: &mut Workflow<'_>, agenda: &Agenda) -> bool {
     let decision = gate::for_hosts(flow.connections(), plan::repairs(&flow.view())).await;
     if decision.plan().is_empty() {
-        return true;
+        return Outcome::Done;
     }
     if let Some(dialogue) = flow.run.common.open_dialogue() {
         let restarts = plan::restart_originals(&flow.view(), decision.plan());
@@ -30,24 +25,21 @@ async fn repair(flow: &mut Workflow<'_>, agenda: &Agenda) -> bool {
         dialogue.foresee(later);
     }
     // Only failures of these repairs end the run. If a first login has failed before, the other hosts still continue.
-    let Some(plan) = flow.agree(DO_THIS, decision) else { return false };
-    if !execute_and_read_again(flow, &plan).await {
-        return false;
-    }
+    let Some(plan) = carry_out(flow, decision).await else { return Outcome::Open };
     let restarts = plan::restart_originals(&flow.view(), &plan);
     if restarts == Plan::default() {
-        return true;
+        return Outcome::Done;
     }
     let decision = gate::for_hosts(flow.connections(), restarts).await;
-    let Some(restarts) = flow.agree(DO_THIS, decision) else { return false };
-    execute_and_read_again(flow, &restarts).await
+    if carry_out(flow, decision).await.is_some() { Outcome::Done } else { Outcome::Open }
 }
 
-/// Returns whether the run continues.
-async fn execute_and_read_again(flow: &mut Workflow<'_>, plan: &Allowed<Plan>) -> bool {
-    let goes_on = execute::steps(flow, plan).await && !flow.run.stop.is_asked();
-    if goes_on {
-        flow.look_again().await;
+/// Asks, executes, and reads the hosts again. Returns the plan if the run continues.
+async fn carry_out(flow: &mut Workflow<'_>, decision: Decision<Plan>) -> Option<Allowed<Plan>> {
+    let plan = flow.agree(DO_THIS, decision)?;
+    if !execute::steps(flow, &plan).await || flow.run.stop.is_asked() {
+        return None;
     }
-    goes_on
+    flow.look_again().await;
+    Some(plan)
 }

@@ -15,7 +15,6 @@ use skep_plan::plan::{PhaseName, Plan, serve};
 use skep_stack::on_purpose;
 use skep_wait::Wait;
 
-use super::Outcome;
 use crate::run::nodes::connections::Connections;
 use crate::run::settle;
 use crate::run::stack::Stacks;
@@ -117,10 +116,6 @@ async fn answers(floating: &Floating, candidates: &[(&HostSession, Ipv4Addr)]) -
         session.ask_agent(&format!("{} {}", ask::ANSWERS, arguments(floating, *own)), "").await.is_some()
     };
     join_all(candidates.iter().map(answers)).await.contains(&true)
-}
-
-pub(super) async fn apply(flow: &mut Workflow<'_>) -> Outcome {
-    Outcome::of(await_carriers(flow).await)
 }
 
 /// Waits until each address has one carrier. Returns whether it has. If that is so already, no host is read again.
