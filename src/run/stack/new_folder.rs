@@ -83,6 +83,7 @@ fn create(folder: &Path, files: &BTreeMap<String, File>, links: &Links) -> io::R
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::exit;
 
     #[test]
     fn a_folder_is_written_once_and_never_over_other_files() {
