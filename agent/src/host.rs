@@ -83,12 +83,6 @@ impl Host {
         self.root.join(absolute.trim_prefix("/"))
     }
 
-    /// A program to run on the host. It is searched for in the system's own directories only, whatever `PATH` says,
-    /// unless its full path is given.
-    pub fn command(&self, program: &str) -> Command<'_> {
-        Command::new(self, program)
-    }
-
     /// Runs a program for at most two minutes and returns its output, whatever its exit code.
     ///
     /// # Errors
@@ -165,6 +159,6 @@ pub fn hex(bytes: &[u8]) -> String {
 }
 
 /// SHA-256 in hexadecimal.
-pub(crate) fn sha256(bytes: &[u8]) -> String {
+pub fn sha256(bytes: &[u8]) -> String {
     hex(&Sha256::digest(bytes))
 }

@@ -69,8 +69,7 @@ pub enum Request {
 }
 
 pub(crate) fn run() -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let mut streams = Streams::greet()?;
     let mut input = BufReader::new(streams.input);
     let mut line = Vec::new();
     input.read_until(b'\n', &mut line)?;

@@ -70,15 +70,7 @@ pub struct Readdresser<'a> {
     /// The last entry that a snapshot replaces. Up to there, the engine reads none, and they may have a key that is gone.
     covered: u64,
     /// None if all objects stay as they are.
-    objects: Option<&'a dyn ObjectChange>,
-}
-
-/// A change of the swarm's objects. Each method returns None if it cannot read its message.
-trait ObjectChange {
-    /// The data of an entry of the log.
-    fn request(&self, request: &[u8]) -> Option<Vec<u8>>;
-    /// All objects of a snapshot.
-    fn store(&self, store: &[u8]) -> Option<Vec<u8>>;
+    objects: Option<&'a hold::Hold<'a>>,
 }
 
 impl<'a> Readdresser<'a> {

@@ -42,7 +42,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
     let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
     let done = match words[..] {
         _ if let Some(done) = calls::run(&words.join(" ")) => done,
-        ["version"] => Streams::take().and_then(|mut streams| streams.hello()),
+        ["version"] => Streams::greet().map(drop),
         ["serve"] => serve_until_gone(Path::new(lock::PATH)),
         // Tests have their own locks, so that they do not wait for each other.
         ["serve", lock] => serve_until_gone(Path::new(lock)),
@@ -64,7 +64,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             umask(Mode::S_IWGRP | Mode::S_IWOTH);
             project::run()
         }
-        [sync::COMMAND] => user_files::run(),
+        [sync::COMMAND] => user_files::run(|_| true),
         ["ask", ref words @ ..] => ask::run(words),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => match limited(&words) {
@@ -98,7 +98,7 @@ fn limited(words: &[&str]) -> Option<io::Result<()>> {
             crate::backup::limited(command)
         }
         [project::log::COMMAND, name, service] => project::log::run(name, service),
-        [sync::COMMAND] => user_files::run_limited(),
+        [sync::COMMAND] => user_files::run(sync::Request::is_limited),
         [pull::GET, name] => pull::run(name, None),
         [pull::ASK, name, other] => pull::run(name, Some(other)),
         _ => return None,

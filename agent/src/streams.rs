@@ -33,6 +33,13 @@ impl Streams {
         Ok(Self { input, output })
     }
 
+    /// Takes over standard input and output, and sends the hello line.
+    pub(crate) fn greet() -> io::Result<Self> {
+        let mut streams = Self::take()?;
+        streams.hello()?;
+        Ok(streams)
+    }
+
     /// Sends the hello line, which names the agent's version.
     ///
     /// # Errors

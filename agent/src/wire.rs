@@ -160,7 +160,6 @@ pub struct LockOwner {
     #[serde(default)]
     pub finishing: bool,
     /// The agent that holds the lock. None in a request, and if the holder is not an agent of skep.
-    #[serde(default)]
     pub holder: Option<Holder>,
 }
 
@@ -175,7 +174,6 @@ pub struct Holder {
     /// How many seconds the controller had been silent when the lock was read.
     pub silent: u64,
     /// The current step.
-    #[serde(default)]
     pub step: Option<String>,
 }
 

@@ -143,9 +143,7 @@ impl<'h> Site<'h> {
             }
         }
     }
-}
 
-impl Site<'_> {
     /// As [`Self::clear`], but these relative paths stay in their places.
     pub(super) fn clear_around(&self, staying: &[PathBuf]) -> Result<Option<String>, Fault> {
         let Some(path) = self.folder_around(staying) else { return self.clear() };

@@ -85,12 +85,13 @@ pub struct Command<'h> {
     is_hopeless: Option<fn(&str) -> bool>,
 }
 
-impl<'h> Command<'h> {
-    pub(crate) fn new(host: &'h Host, program: &str) -> Self {
-        let words = vec![program.to_owned()];
-        Self {
-            host,
-            words,
+impl Host {
+    /// A program to run on the host. It is searched for in the system's own directories only, whatever `PATH` says,
+    /// unless its full path is given.
+    pub fn command(&self, program: &str) -> Command<'_> {
+        Command {
+            host: self,
+            words: vec![program.to_owned()],
             env: Vec::new(),
             limit: LIMIT,
             keep: usize::MAX,
@@ -99,7 +100,9 @@ impl<'h> Command<'h> {
             is_hopeless: None,
         }
     }
+}
 
+impl Command<'_> {
     /// Adds arguments. Never secrets: every user of a host can read them.
     #[must_use]
     pub fn args<A: AsRef<str>>(mut self, args: impl IntoIterator<Item = A>) -> Self {

@@ -79,7 +79,8 @@ pub(crate) fn runs(host: &Host, name: &str) -> bool {
 
 /// The IDs of all processes.
 pub(crate) fn all(host: &Host) -> impl Iterator<Item = u32> + use<> {
-    pids(&host.path("/proc"))
+    let entries = fs::read_dir(host.path("/proc")).into_iter().flatten();
+    entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
 }
 
 /// False also for a process that has ended, and whose parent has yet to notice that.
@@ -90,7 +91,7 @@ pub(crate) fn is_alive(host: &Host, pid: u32) -> bool {
 
 /// The processes that a process has started.
 pub(crate) fn children(host: &Host, of: u32) -> impl Iterator<Item = u32> {
-    pids(&host.path("/proc")).filter(move |pid| parent(&text(host, &format!("/proc/{pid}/stat"))) == Some(of))
+    all(host).filter(move |pid| parent(&text(host, &format!("/proc/{pid}/stat"))) == Some(of))
 }
 
 /// The parent in a process's `stat`: the second field after the name.
@@ -142,7 +143,7 @@ fn is_service(host: &Host, pid: u32) -> bool {
 /// The IDs of all processes, the engine's first.
 pub(crate) fn pids_engine_first(host: &Host) -> impl Iterator<Item = u32> + use<> {
     let engine = pid(host);
-    let others = pids(&host.path("/proc")).filter(move |pid| Some(*pid) != engine);
+    let others = all(host).filter(move |pid| Some(*pid) != engine);
     engine.into_iter().chain(others)
 }
 
@@ -179,7 +180,7 @@ pub(crate) struct Processes(Vec<(u32, Name)>);
 impl Processes {
     fn read(host: &Host) -> Self {
         let proc = host.path("/proc");
-        Self(pids(&proc).filter_map(|pid| Some((pid, Name::of(&proc, pid)?))).collect())
+        Self(all(host).filter_map(|pid| Some((pid, Name::of(&proc, pid)?))).collect())
     }
 
     fn named<'n>(&'n self, name: &'n str) -> impl Iterator<Item = u32> + use<'n> {
@@ -203,13 +204,6 @@ impl Name {
     fn is(&self, name: &str) -> bool {
         self.0.split(|byte| *byte == b'\n' || *byte == 0).next() == Some(name.as_bytes())
     }
-}
-
-fn pids(proc: &Path) -> impl Iterator<Item = u32> + use<> {
-    fs::read_dir(proc)
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
 }
 
 /// When a process started, from its own `stat` and the system's; see proc_pid_stat(5) and proc_stat(5).

@@ -19,8 +19,7 @@ pub(crate) fn run(project: &str, service: &str) -> io::Result<()> {
     if !Host::real().names(FOLDER).is_ok_and(|names| names.iter().any(|name| name == project)) {
         return Err(io::Error::other("skep has not deployed this project here"));
     }
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let mut streams = Streams::greet()?;
     let mut child = compose()
         .args(["--project-name", project, "--file", &format!("{FOLDER}/{project}/{CURRENT}")])
         .args(["logs", "--timestamps", "--tail", "100", "--follow", "--", service])

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use super::Readdresser;
 use super::protobuf::{Field, Fields, bytes, number, replace, set_number, with_bytes, without};
-use super::{ObjectChange, Readdresser};
 
 /// Availabilities of a node.
 const PAUSE: u64 = 1;
@@ -52,10 +52,9 @@ impl Hold<'_> {
             |annotations: &[u8]| Some([without_label(annotations, key)?, with_bytes(2, &pair)].concat());
         replace(swarm, 3, |spec| replace(spec, 1, with_label))
     }
-}
 
-impl ObjectChange for Hold<'_> {
-    fn request(&self, request: &[u8]) -> Option<Vec<u8>> {
+    /// Changes the data of an entry of the log. Returns None if they cannot be read.
+    pub(super) fn request(&self, request: &[u8]) -> Option<Vec<u8>> {
         replace(request, 2, |action| {
             let action = replace(action, 2, |node| self.node(node))?;
             let action = replace(&action, 4, as_started)?;
@@ -63,7 +62,8 @@ impl ObjectChange for Hold<'_> {
         })
     }
 
-    fn store(&self, store: &[u8]) -> Option<Vec<u8>> {
+    /// Changes all objects of a snapshot. Returns None if they cannot be read.
+    pub(super) fn store(&self, store: &[u8]) -> Option<Vec<u8>> {
         let store = replace(store, 1, |node| self.node(node))?;
         let store = replace(&store, 4, as_started)?;
         replace(&store, 5, |swarm| self.swarm(swarm))

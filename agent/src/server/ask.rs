@@ -26,8 +26,7 @@ pub const FREE_IN_CONTAINERD: &str = "ask free containerd";
 pub const CHECK: &str = include_str!("answers.sh");
 
 pub(super) fn run(words: &[&str]) -> io::Result<()> {
-    let (mut streams, mut input, host) = (Streams::take()?, String::new(), Host::real());
-    streams.hello()?;
+    let (mut streams, mut input, host) = (Streams::greet()?, String::new(), Host::real());
     (&mut streams.input).take(4096).read_to_string(&mut input)?;
     let answer = match *words {
         ["owner", address] => owner(&host, address.parse().map_err(io::Error::other)?),
@@ -40,8 +39,7 @@ pub(super) fn run(words: &[&str]) -> io::Result<()> {
         ["free", "containerd"] => free(&content_store(&host).unwrap_or_else(|| input.into())),
         _ => return Err(io::Error::other("unknown question")),
     };
-    writeln!(streams.output, "{}", answer.unwrap_or_default())?;
-    streams.output.flush()
+    writeln!(streams.output, "{}", answer.unwrap_or_default())
 }
 
 /// Even a machine that drops all packets answers by ARP.

@@ -21,8 +21,7 @@ pub(super) fn run(command: &str) -> Option<io::Result<()>> {
 }
 
 fn respond<C: Call>() -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let mut streams = Streams::greet()?;
     let call: C = serde_json::from_slice(io::read_to_string(streams.input)?.as_bytes())?;
     let answer = call.answer(&Host::real()).map_err(with_help)?;
     streams.output.write_all(&serde_json::to_vec(&answer)?)

@@ -18,8 +18,7 @@ use super::Streams;
 /// Fails if the connection to the socket fails (the hello line is not sent then), or if a stream does.
 pub fn dial(socket: &Path) -> io::Result<()> {
     let socket = UnixStream::connect(socket)?;
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let streams = Streams::greet()?;
     let (mut input, mut output) = (streams.input, streams.output);
     let (mut from_socket, mut to_socket) = (socket.try_clone()?, socket);
     // This thread is not joined: once the socket is closed, nothing that still arrives is read.

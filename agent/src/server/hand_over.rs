@@ -11,9 +11,7 @@ pub const SCRIPT: &str = "/etc/skep-floating/hand-over.sh";
 
 /// Prints whether the script has succeeded.
 pub(super) fn run(verb: &str, address: Ipv4Addr) -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let mut streams = Streams::greet()?;
     let output = Host::real().run("bash", &[SCRIPT, verb, &address.to_string()]);
-    write!(streams.output, "{}", output.is_ok_and(|output| output.success()))?;
-    streams.output.flush()
+    write!(streams.output, "{}", output.is_ok_and(|output| output.success()))
 }

@@ -13,8 +13,7 @@ use crate::wire::{Answer, Reply, frame};
 
 /// Says hello, and answers each line with an [`Answer::Survey`] until the input ends.
 pub(super) fn look() -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let mut streams = Streams::greet()?;
     for byte in BufReader::new(streams.input).bytes() {
         if byte? == b'\n' {
             let keys = [

@@ -82,11 +82,9 @@ fn may_go(container: &Container) -> bool {
 }
 
 pub(super) fn run(words: &[&str]) -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let mut streams = Streams::greet()?;
     let removed = remove(&OldImages::read(words)).map_err(io::Error::other)?;
-    writeln!(streams.output, "{removed}")?;
-    streams.output.flush()
+    writeln!(streams.output, "{removed}")
 }
 
 fn remove(old: &OldImages) -> Result<usize, String> {

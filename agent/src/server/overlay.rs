@@ -30,8 +30,7 @@ const TRIES: [u64; 3] = [100, 300, 1100];
 
 /// Prints the addresses that do not answer. Without any, prints the node's own. Prints nothing if it has none.
 pub(super) fn run(addresses: &[&str]) -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let mut streams = Streams::greet()?;
     if File::open(NAMESPACE).and_then(|namespace| platform::enter_network(&namespace)).is_err() {
         return Ok(());
     }
@@ -40,7 +39,7 @@ pub(super) fn run(addresses: &[&str]) -> io::Result<()> {
     for address in printed {
         write!(streams.output, "{address} ")?;
     }
-    streams.output.flush()
+    Ok(())
 }
 
 /// The virtual addresses of services come after it.

@@ -19,8 +19,7 @@ pub const ASK: &str = "ask-image";
 pub const REFUSED: &str = "refused: ";
 
 pub(super) fn run(name: &str, other: Option<&str>) -> io::Result<()> {
-    let (mut streams, mut login) = (Streams::take()?, String::new());
-    streams.hello()?;
+    let (mut streams, mut login) = (Streams::greet()?, String::new());
     (&mut streams.input).take(64 << 10).read_to_string(&mut login)?;
     let is_plain = |word: &str| word.chars().all(|c| c.is_ascii_alphanumeric() || "-_.:/@=[]".contains(c));
     if ![name, other.unwrap_or_default(), &login].into_iter().all(is_plain) {
@@ -29,7 +28,7 @@ pub(super) fn run(name: &str, other: Option<&str>) -> io::Result<()> {
     if let Err(message) = request(name, other, &login) {
         writeln!(streams.output, "{REFUSED}{message}")?;
     }
-    streams.output.flush()
+    Ok(())
 }
 
 fn request(name: &str, other: Option<&str>, login: &str) -> Result<(), String> {

@@ -65,10 +65,8 @@ pub struct Anonymous {
 }
 
 pub(super) fn run(services: &[&str]) -> io::Result<()> {
-    let mut streams = Streams::take()?;
-    streams.hello()?;
-    streams.output.write_all(&serde_json::to_vec(&read(services)?)?)?;
-    streams.output.flush()
+    let mut streams = Streams::greet()?;
+    streams.output.write_all(&serde_json::to_vec(&read(services)?)?)
 }
 
 fn read(services: &[&str]) -> io::Result<TaskFiles> {

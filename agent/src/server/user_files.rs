@@ -8,19 +8,10 @@ use crate::host::{Fault, Host};
 use crate::streams::Streams;
 use crate::sync::{COMMAND, Request, json};
 
-pub(super) fn run() -> io::Result<()> {
-    serve(|_| true)
-}
-
-/// Answers the limited login of `skep serve`.
-pub(super) fn run_limited() -> io::Result<()> {
-    serve(Request::is_limited)
-}
-
-fn serve(is_allowed: fn(&Request) -> bool) -> io::Result<()> {
+/// `is_allowed` chooses the requests that this login may make.
+pub(super) fn run(is_allowed: fn(&Request) -> bool) -> io::Result<()> {
     umask(Mode::from_bits_truncate(0o022));
-    let mut streams = Streams::take()?;
-    streams.hello()?;
+    let mut streams = Streams::greet()?;
     let mut input = Vec::new();
     streams.input.read_to_end(&mut input)?;
     let request = serde_json::from_slice(&input)?;

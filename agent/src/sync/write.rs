@@ -55,7 +55,6 @@ struct Entry {
     before: Option<Version>,
     after: Option<String>,
     /// The new path of what was there, if the store has no copy of it. `before` is the user's version then.
-    #[serde(default)]
     renamed: Option<PathBuf>,
 }
 

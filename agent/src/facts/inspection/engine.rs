@@ -90,7 +90,8 @@ impl Engine {
             group: members(&text(host, "/etc/group")),
             containerd: processes::runs(host, "containerd"),
             leased: lease::read(host),
-            rules_missing: rules_missing(host),
+            // The question may load modules of the kernel, so it is only asked while the engine runs.
+            rules_missing: processes::find(host).is_some() && lacks_rules(host),
             places,
             certificate,
             root,
@@ -139,11 +140,6 @@ pub(in crate::facts) fn flags(words: &[String]) -> Vec<String> {
         }
     }
     flags
-}
-
-/// Asks only while the engine runs, because the question may load modules of the kernel.
-fn rules_missing(host: &Host) -> bool {
-    processes::find(host).is_some() && lacks_rules(host)
 }
 
 fn lacks_rules(host: &Host) -> bool {
