@@ -68,12 +68,22 @@ pub trait Kind {
     /// The key of the desired resource.
     fn key(desired: &Self::Desired) -> Self::Key;
 
-    /// Reads the state of all `keys` in one call, so that one command or one file can answer for all of them. Returns
-    /// the states in the order of the keys.
+    /// Reads the state of one resource. A kind must implement either this or [`Kind::observe`].
     ///
     /// # Errors
-    /// Fails if a state cannot be read. An absent resource is a state, not a failure.
-    fn observe(keys: &[Self::Key], host: &Host) -> Result<Vec<Self::Observed>, Fault>;
+    /// Fails if the state cannot be read. An absent resource is a state, not a failure.
+    fn observe_one(key: &Self::Key, host: &Host) -> Result<Self::Observed, Fault> {
+        Ok(Self::observe(std::slice::from_ref(key), host)?.remove(0))
+    }
+
+    /// Reads the states of all `keys`, in their order. A kind implements this if one command or one file can answer for
+    /// several of them.
+    ///
+    /// # Errors
+    /// Like [`Kind::observe_one`].
+    fn observe(keys: &[Self::Key], host: &Host) -> Result<Vec<Self::Observed>, Fault> {
+        keys.iter().map(|key| Self::observe_one(key, host)).collect()
+    }
 
     /// The change from the observed to the desired state. None if they agree already.
     ///

@@ -13,7 +13,6 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 /// so may use sudo without one. A user that exists already keeps the password, groups and keys, and gets the other keys
 /// as well. If Armbian's wizard created the user, sudo needs no password either. Undo does not remove the user, because
 /// there may be files of theirs by then.
-#[derive(Debug)]
 pub enum Account {}
 
 /// A user as it should be.
@@ -65,8 +64,23 @@ impl Kind for Account {
         desired.clone()
     }
 
-    fn observe(keys: &[Desired], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|key| look(key, host)).collect()
+    fn observe_one(key: &Desired, host: &Host) -> Result<Observed, Fault> {
+        let entry = entry(&key.name, host)?;
+        let groups = host.read_text("/etc/group")?.unwrap_or_default();
+        let in_group = groups.lines().filter_map(|line| line.split_once(':')).any(|(group, rest)| {
+            let members = rest.rsplit(':').next().unwrap_or_default();
+            ["sudo", "wheel"].contains(&group) && members.split(',').any(|member| member == key.name)
+        });
+        let keys = match &entry {
+            Some(entry) => missing_keys(&key.keys_of, entry, host)?.is_empty(),
+            None => false,
+        };
+        let has_rule = host.metadata(sudoers(&key.name))?.is_some();
+        let has_sudo = host.metadata("/etc/sudoers.d")?.is_some();
+        // A user of the image can use sudo through the group. A user that skep created has no password, and needs the rule.
+        // So does the wizard's user, whose password skep replaces.
+        let by_group = entry.is_some() && in_group && !is_preset_user(&key.name, host);
+        Ok(Observed { sudo: has_rule || by_group, known: entry.is_some(), keys, has_sudo })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -81,7 +95,7 @@ impl Kind for Account {
 
     fn apply(change: &Change, host: &Host, _: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
         let Desired { name, keys_of } = &change.account;
-        let now = look(&change.account, host)?;
+        let now = Self::observe_one(&change.account, host)?;
         // The sudo rule comes first. A new user is in the group `sudo`, so after a run that was killed between the two
         // steps, the next run would not see that the rule is missing.
         if change.sudo && !now.sudo {
@@ -160,25 +174,6 @@ fn is_login_of_serve(line: &str) -> bool {
     line.starts_with("restrict") && (line.ends_with(" skep-serve-login") || line.ends_with(" skep-serve"))
 }
 
-fn look(key: &Desired, host: &Host) -> Result<Observed, Fault> {
-    let entry = entry(&key.name, host)?;
-    let groups = host.read_text("/etc/group")?.unwrap_or_default();
-    let in_group = groups.lines().filter_map(|line| line.split_once(':')).any(|(group, rest)| {
-        let members = rest.rsplit(':').next().unwrap_or_default();
-        ["sudo", "wheel"].contains(&group) && members.split(',').any(|member| member == key.name)
-    });
-    let keys = match &entry {
-        Some(entry) => missing_keys(&key.keys_of, entry, host)?.is_empty(),
-        None => false,
-    };
-    let has_rule = host.metadata(sudoers(&key.name))?.is_some();
-    let has_sudo = host.metadata("/etc/sudoers.d")?.is_some();
-    // A user of the image can use sudo through the group. A user that skep created has no password, and needs the rule.
-    // So does the wizard's user, whose password skep replaces.
-    let by_group = entry.is_some() && in_group && !is_preset_user(&key.name, host);
-    Ok(Observed { sudo: has_rule || by_group, known: entry.is_some(), keys, has_sudo })
-}
-
 fn allow_sudo(name: &str, host: &Host) -> Result<(), Fault> {
     let text = format!("# Written by skep.\n{name} ALL=(ALL:ALL) NOPASSWD: ALL\n");
     let (uid, gid) = host.owner()?;
@@ -254,8 +249,9 @@ mod tests {
         ] {
             host.write_system_file(path, text).unwrap();
         }
-        let sudo =
-            |name: &str| look(&Desired { name: name.into(), keys_of: "root".into() }, &host).unwrap().sudo;
+        let sudo = |name: &str| {
+            Account::observe_one(&Desired { name: name.into(), keys_of: "root".into() }, &host).unwrap().sudo
+        };
         assert_eq!(["be", "bee"].map(sudo), [true, false]);
     }
 

@@ -11,7 +11,6 @@ use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 /// Host name, time zone and locale. Programs that are already running keep the old values.
-#[derive(Debug)]
 pub enum Basics {}
 
 /// The desired values. None leaves a value as it is.
@@ -76,8 +75,30 @@ impl Kind for Basics {
 
     fn key(_: &Desired) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|()| look(host)).collect()
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
+        let locale_file = ["/etc/default/locale", "/etc/locale.conf"].map(PathBuf::from);
+        // `/etc/default/locale` may be a link to `/etc/locale.conf`.
+        let is_link = host.metadata(&locale_file[0])?.is_some_and(|there| there.is_symlink());
+        let locale_file = locale_file[usize::from(is_link)].clone();
+        let localtime = match fs::read_link(host.path(LOCALTIME)) {
+            // The link is absolute on Debian, and relative elsewhere.
+            Ok(place) => {
+                let place = place.to_string_lossy().into_owned();
+                Some(
+                    place.find(ZONES).map_or_else(|| PathBuf::from(&place), |at| PathBuf::from(&place[at..])),
+                )
+            }
+            Err(_) => None,
+        };
+        Ok(Observed {
+            running: host.read_text("/proc/sys/kernel/hostname")?.unwrap_or_default().trim().to_owned(),
+            hostname: host.read_text("/etc/hostname")?,
+            hosts: host.read_text("/etc/hosts")?,
+            localtime,
+            timezone: host.read_text("/etc/timezone")?,
+            locale: host.read_text(&locale_file)?,
+            locale_file,
+        })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -224,30 +245,6 @@ fn with_lang(text: &str, locale: &str) -> String {
     let mut lines: Vec<String> = text.lines().filter(|line| !is_lang(line)).map(str::to_owned).collect();
     lines.push(format!("LANG={locale}"));
     lines.join("\n") + "\n"
-}
-
-fn look(host: &Host) -> Result<Observed, Fault> {
-    let locale_file = ["/etc/default/locale", "/etc/locale.conf"].map(PathBuf::from);
-    // `/etc/default/locale` may be a link to `/etc/locale.conf`.
-    let is_link = host.metadata(&locale_file[0])?.is_some_and(|there| there.is_symlink());
-    let locale_file = locale_file[usize::from(is_link)].clone();
-    let localtime = match fs::read_link(host.path(LOCALTIME)) {
-        // The link is absolute on Debian, and relative elsewhere.
-        Ok(place) => {
-            let place = place.to_string_lossy().into_owned();
-            Some(place.find(ZONES).map_or_else(|| PathBuf::from(&place), |at| PathBuf::from(&place[at..])))
-        }
-        Err(_) => None,
-    };
-    Ok(Observed {
-        running: host.read_text("/proc/sys/kernel/hostname")?.unwrap_or_default().trim().to_owned(),
-        hostname: host.read_text("/etc/hostname")?,
-        hosts: host.read_text("/etc/hosts")?,
-        localtime,
-        timezone: host.read_text("/etc/timezone")?,
-        locale: host.read_text(&locale_file)?,
-        locale_file,
-    })
 }
 
 /// Points `/etc/localtime` at the zone. The old link is replaced atomically.

@@ -38,7 +38,6 @@ const CGROUP_PREFIX: &str = "cgroup_";
 
 /// The cgroup controllers that the running kernel should have. skep enables them in the file that holds the command
 /// line of the next boot. The change takes effect with a reboot, which is a separate step.
-#[derive(Debug)]
 pub enum Boot {}
 
 /// What to observe.
@@ -115,18 +114,14 @@ impl Kind for Boot {
         Key::Running
     }
 
-    fn observe(keys: &[Key], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter()
-            .map(|key| {
-                let missing = missing(host);
-                let place = match key {
-                    Key::Running if missing.is_empty() => return Ok(Observed::default()),
-                    Key::Running => BootSettings::of(|path| host.path(path).exists(), model(host).as_deref()),
-                    Key::Files(place) => Some(place.clone()),
-                };
-                observe(missing, place, host)
-            })
-            .collect()
+    fn observe_one(key: &Key, host: &Host) -> Result<Observed, Fault> {
+        let missing = missing(host);
+        let place = match key {
+            Key::Running if missing.is_empty() => return Ok(Observed::default()),
+            Key::Running => BootSettings::of(|path| host.path(path).exists(), model(host).as_deref()),
+            Key::Files(place) => Some(place.clone()),
+        };
+        observe(missing, place, host)
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {

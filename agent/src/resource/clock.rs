@@ -18,7 +18,6 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 const OFF_MS: i64 = 30_000;
 
 /// The host's clock. It has no undo, because the former time was wrong.
-#[derive(Debug)]
 pub enum Clock {}
 
 /// A time of day, with the time since the host booted. Together they show what time it is now. A change that is made
@@ -66,9 +65,8 @@ impl Kind for Clock {
 
     fn key(_: &Moment) {}
 
-    fn observe(keys: &[()], _: &Host) -> Result<Vec<Moment>, Fault> {
-        let now = Moment::now().map_err(|error| Fault::new("the clock", error))?;
-        Ok(vec![now; keys.len()])
+    fn observe_one((): &(), _: &Host) -> Result<Moment, Fault> {
+        Moment::now().map_err(|error| Fault::new("the clock", error))
     }
 
     fn diff(right: &Moment, observed: &Moment) -> Result<Option<Change>, Problem> {

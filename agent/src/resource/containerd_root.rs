@@ -9,11 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use super::Effect;
 use super::daemon::engine;
-use crate::host::{Fault, Host, systemd};
+use crate::host::{Fault, Host, mounts, systemd, text};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// The folder on a disk to which [`USUAL`] should be a link. It has no undo.
-#[derive(Debug)]
 pub enum ContainerdRoot {}
 
 /// The name of that folder.
@@ -51,8 +50,12 @@ impl Kind for ContainerdRoot {
 
     fn key(_: &PathBuf) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
-        Ok(vec![look(host)?; keys.len()])
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
+        let (link, is_interrupted) = (fs::read_link(host.path(USUAL)).ok(), host.metadata(OLD)?.is_some());
+        let is_mount = mounts::at(&text(host, "/proc/self/mountinfo"), Path::new(USUAL)).is_some();
+        let is_users = is_mount || link.as_ref().is_some_and(|link| !link.ends_with(NAME));
+        let folder = [USUAL, OLD].into_iter().find(|path| host.path(path).is_dir());
+        Ok(Observed { data: link.or(folder.map(PathBuf::from)), is_interrupted, is_users })
     }
 
     fn diff(to: &PathBuf, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -87,15 +90,6 @@ impl Kind for ContainerdRoot {
     }
 }
 
-fn look(host: &Host) -> Result<Observed, Fault> {
-    let (link, is_interrupted) = (fs::read_link(host.path(USUAL)).ok(), host.metadata(OLD)?.is_some());
-    let is_mount =
-        crate::host::mounts::at(&crate::host::text(host, "/proc/self/mountinfo"), Path::new(USUAL)).is_some();
-    let is_users = is_mount || link.as_ref().is_some_and(|link| !link.ends_with(NAME));
-    let folder = [USUAL, OLD].into_iter().find(|path| host.path(path).is_dir());
-    Ok(Observed { data: link.or(folder.map(PathBuf::from)), is_interrupted, is_users })
-}
-
 /// An earlier folder at `to` stays, with a number.
 fn copy(from: &Path, part: &Path, to: &Path, host: &Host) -> Result<(), Fault> {
     if host.metadata(part)?.is_some() {
@@ -113,7 +107,8 @@ fn copy(from: &Path, part: &Path, to: &Path, host: &Host) -> Result<(), Fault> {
 
 /// The data stay where they are until the copy is whole.
 fn relocate(to: &Path, host: &Host) -> Result<(), Fault> {
-    let (fault, from) = (|error| Fault::new(to.display(), error), look(host)?.data);
+    let fault = |error| Fault::new(to.display(), error);
+    let from = ContainerdRoot::observe_one(&(), host)?.data;
     let (usual, part, link) =
         (host.path(USUAL), to.with_extension("part"), host.path(USUAL).with_extension("skep-new"));
     if let Some(from) = from.filter(|from| from != to) {

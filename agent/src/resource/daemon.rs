@@ -24,7 +24,6 @@ pub use relocation::Relocation;
 pub const FILE: &str = "/etc/docker/daemon.json";
 
 /// Options that the engine should have. Other options in its file stay, unless skep has written them.
-#[derive(Debug)]
 pub enum Daemon {}
 
 /// The engine's options as they should be.
@@ -33,7 +32,6 @@ pub struct Desired {
     /// Options to merge into the file: objects key by key, everything else is replaced.
     pub options: Map<String, Value>,
     /// Where the engine's data are now. If the options name another place, the data move there.
-    #[serde(default)]
     pub data: Option<PathBuf>,
     /// Whether the data include the state of a swarm.
     #[serde(default)]
@@ -102,14 +100,11 @@ impl Kind for Daemon {
 
     fn key(_: &Desired) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
         let text = host.read_text(FILE)?;
         let running = processes::find(host);
         let stale = running.as_ref().map_or(Ok(false), |process| engine::is_stale(host, FILE, process))?;
-        Ok(vec![
-            Observed { text, running: running.is_some(), stale, written: written::read(host) };
-            keys.len()
-        ])
+        Ok(Observed { text, running: running.is_some(), stale, written: written::read(host) })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {

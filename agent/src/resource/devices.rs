@@ -11,7 +11,6 @@ use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 /// The devices of a host, and [`ONE_WRITER`]. With an empty list, it has no wrapper.
-#[derive(Debug)]
 pub enum Devices {}
 
 const RULE: &str = "/etc/udev/rules.d/90-skep-devices.rules";
@@ -58,13 +57,13 @@ impl Kind for Devices {
 
     fn key(_: &Vec<PathBuf>) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
         let listed = host.read_text(LIST)?.map(|text| text.lines().map(PathBuf::from).collect::<Vec<_>>());
         let is_current =
             listed.is_some() && host.is_this_program(WRAPPER) && host.read_text(RULE)? == Some(rule());
         let has_program = host.metadata(WRAPPER)?.is_some();
         let is_replaced = listed.is_some() && !is_current && has_other_program(host)?;
-        Ok(vec![Observed { listed, has_program, is_current, is_replaced }; keys.len()])
+        Ok(Observed { listed, has_program, is_current, is_replaced })
     }
 
     fn diff(desired: &Vec<PathBuf>, observed: &Observed) -> Result<Option<Change>, Problem> {

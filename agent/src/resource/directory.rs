@@ -11,7 +11,6 @@ use crate::host::{Fault, Host, kind_of};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// A directory that a host should have. skep does not look at its content.
-#[derive(Debug)]
 pub enum Directory {}
 
 /// A directory as it should be.
@@ -96,8 +95,20 @@ impl Kind for Directory {
         desired.path.clone()
     }
 
-    fn observe(keys: &[PathBuf], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|path| look(path, host)).collect()
+    fn observe_one(path: &PathBuf, host: &Host) -> Result<Observed, Fault> {
+        let Some(itself) = host.metadata(path)? else { return Ok(Observed::Absent) };
+        // A dangling link is not a directory, but something is there.
+        let there = fs::metadata(host.path(path)).ok().filter(fs::Metadata::is_dir);
+        Ok(match there {
+            Some(there) => Observed::Directory(Present {
+                mode: there.permissions().mode() & 0o7777,
+                uid: there.uid(),
+                gid: there.gid(),
+                // A directory that cannot be read may have content.
+                filled: fs::read_dir(host.path(path)).map_or(true, |mut entries| entries.next().is_some()),
+            }),
+            None => Observed::Other { what: kind_of(&itself).to_owned() },
+        })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -179,27 +190,12 @@ impl std::fmt::Display for Attributes {
     }
 }
 
-fn look(path: &PathBuf, host: &Host) -> Result<Observed, Fault> {
-    let Some(itself) = host.metadata(path)? else { return Ok(Observed::Absent) };
-    // A dangling link is not a directory, but something is there.
-    let there = fs::metadata(host.path(path)).ok().filter(fs::Metadata::is_dir);
-    Ok(match there {
-        Some(there) => Observed::Directory(Present {
-            mode: there.permissions().mode() & 0o7777,
-            uid: there.uid(),
-            gid: there.gid(),
-            // A directory that cannot be read may have content.
-            filled: fs::read_dir(host.path(path)).map_or(true, |mut entries| entries.next().is_some()),
-        }),
-        None => Observed::Other { what: kind_of(&itself).to_owned() },
-    })
-}
-
 fn establish(change: &Change, after: Attributes, host: &Host) -> Result<(), Fault> {
     let real = host.path(&change.path);
     let fault = |error| Fault::new(change.path.display(), error);
     fs::create_dir_all(&real).map_err(fault)?;
-    if matches!(look(&change.path, host)?, Observed::Directory(now) if now.attributes() == after) {
+    let observed = Directory::observe_one(&change.path, host)?;
+    if matches!(observed, Observed::Directory(now) if now.attributes() == after) {
         return Ok(());
     }
     chown(&real, Some(after.uid), Some(after.gid)).map_err(fault)?;
@@ -244,7 +240,7 @@ mod tests {
         assert_eq!(plan(&desired, &host), Ok(None));
         Directory::apply(&change, &host, &mut |_| ()).unwrap();
         Directory::apply(&Directory::undo(&receipt).unwrap(), &host, &mut |_| ()).unwrap();
-        assert_eq!(look(&desired.path, &host), Ok(Observed::Absent));
+        assert_eq!(Directory::observe_one(&desired.path, &host), Ok(Observed::Absent));
         assert!(host.path("/var/shared").is_dir());
     }
 

@@ -15,7 +15,6 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChang
 use probe::Found;
 
 /// A disk that a host should have mounted. It has no undo, because the engine or a share may have its data there.
-#[derive(Debug)]
 pub enum Disk {}
 
 /// The first line of its unit.
@@ -99,8 +98,31 @@ impl Kind for Disk {
         desired.key.clone()
     }
 
-    fn observe(keys: &[Key], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|key| look(key, host)).collect()
+    fn observe_one(Key { at, id }: &Key, host: &Host) -> Result<Observed, Fault> {
+        let found = probe::find(id, at, host)?;
+        let named =
+            |source: &str| found.as_ref().map(|found| &found.block).filter(|it| it.is_named_by(source, host));
+        let unit = host.read_text(unit_file(at))?.filter(|text| text.starts_with(OURS));
+        let mut users = declared::read(host)
+            .into_iter()
+            .filter(|it| it.at == *at && !(unit.is_some() && it.by == unit_file(at)));
+        let declared = users.next().map(|it| UsersMount {
+            is_same: named(&it.source).is_some(),
+            is_safe: it.has("nofail") && !it.has("noauto"),
+            by: it.by,
+        });
+        let mounted = mounts::at(&text(host, "/proc/self/mountinfo"), at)
+            .map(|info| named(&info.source).map_or(info.source, |block| block.path.clone()));
+        Ok(Observed {
+            is_enabled: host
+                .metadata(format!("{}/local-fs.target.wants/{}", systemd::UNITS, unit_name(at)))?
+                .is_some(),
+            has_files: mounted.is_none() && !host.names(&at.to_string_lossy())?.is_empty(),
+            found,
+            unit,
+            declared,
+            mounted,
+        })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -117,7 +139,7 @@ impl Kind for Disk {
 
     fn apply(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
         let (Key { at, id }, unit) = (&change.desired.key, unit_name(&change.desired.key.at));
-        let mut now = look(&change.desired.key, host)?;
+        let mut now = Self::observe_one(&change.desired.key, host)?;
         // Only the very disk that the user has seen, and only if it is still blank.
         if let Some(kind) = change.desired.format.as_ref().filter(|_| now.blank() == change.before.blank()) {
             let (program, device) = (
@@ -132,7 +154,7 @@ impl Kind for Disk {
             host.run_within(Duration::from_secs(3600), &program, &["-q", device])?
                 .expect_success(&program)?;
             let _ = host.run("udevadm", &["trigger", "--settle", device]);
-            now = look(&change.desired.key, host)?;
+            now = Self::observe_one(&change.desired.key, host)?;
         }
         let left = Self::diff(&Desired { format: None, ..change.desired.clone() }, &now);
         let Some(left) = left.map_err(|problem| {
@@ -263,33 +285,6 @@ fn obstacle(Key { at, .. }: &Key, observed: &Observed) -> Option<(String, String
             format!("has no file system to mount, and is not blank: it has {}", signs.join(", ")),
             format!("name one of its partitions, or a volume of LVM or LUKS on it; {LIST}. skep formats only a disk on which it finds nothing"),
         ),
-    })
-}
-
-fn look(Key { at, id }: &Key, host: &Host) -> Result<Observed, Fault> {
-    let found = probe::find(id, at, host)?;
-    let named =
-        |source: &str| found.as_ref().map(|found| &found.block).filter(|it| it.is_named_by(source, host));
-    let unit = host.read_text(unit_file(at))?.filter(|text| text.starts_with(OURS));
-    let mut users = declared::read(host)
-        .into_iter()
-        .filter(|it| it.at == *at && !(unit.is_some() && it.by == unit_file(at)));
-    let declared = users.next().map(|it| UsersMount {
-        is_same: named(&it.source).is_some(),
-        is_safe: it.has("nofail") && !it.has("noauto"),
-        by: it.by,
-    });
-    let mounted = mounts::at(&text(host, "/proc/self/mountinfo"), at)
-        .map(|info| named(&info.source).map_or(info.source, |block| block.path.clone()));
-    Ok(Observed {
-        is_enabled: host
-            .metadata(format!("{}/local-fs.target.wants/{}", systemd::UNITS, unit_name(at)))?
-            .is_some(),
-        has_files: mounted.is_none() && !host.names(&at.to_string_lossy())?.is_empty(),
-        found,
-        unit,
-        declared,
-        mounted,
     })
 }
 

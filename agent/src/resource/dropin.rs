@@ -11,7 +11,6 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChang
 
 /// A drop-in that a unit should have: `/etc/systemd/system/UNIT.d/NAME`. It takes effect when the unit starts next.
 /// Only the engine is restarted, if it has to read the drop-in at once.
-#[derive(Debug)]
 pub enum Dropin {}
 
 /// Identifies a drop-in.

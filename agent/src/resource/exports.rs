@@ -14,7 +14,6 @@ pub mod served;
 pub use grammar::{Flaw, FlawKind, Parsed, parse};
 
 /// All NFS exports that skep manages on a host.
-#[derive(Debug)]
 pub enum Exports {}
 
 /// The file with skep's exports.
@@ -88,16 +87,12 @@ impl Kind for Exports {
         desired.path.clone()
     }
 
-    fn observe(keys: &[PathBuf], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter()
-            .map(|path| {
-                let text = host.read_text(path)?;
-                let own = written(text.as_deref().unwrap_or_default());
-                let tools = host.has_program("exportfs");
-                let served = if tools { served::read(host, &own)? } else { Vec::new() };
-                Ok(Observed { text, served, other: others(path, host)?, tools })
-            })
-            .collect()
+    fn observe_one(path: &PathBuf, host: &Host) -> Result<Observed, Fault> {
+        let text = host.read_text(path)?;
+        let own = written(text.as_deref().unwrap_or_default());
+        let tools = host.has_program("exportfs");
+        let served = if tools { served::read(host, &own)? } else { Vec::new() };
+        Ok(Observed { text, served, other: others(path, host)?, tools })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {

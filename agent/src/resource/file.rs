@@ -1,16 +1,16 @@
 //! Files with their whole text, mode and owner.
 
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
 use super::text::{changed_meanwhile, in_the_way};
+pub use crate::host::sha256;
 use crate::host::{Fault, Host, kind_of};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 /// A text file that a host should have.
-#[derive(Debug)]
 pub enum File {}
 
 /// The largest file whose text skep keeps, in bytes: enough for any configuration, small enough for the journal.
@@ -83,8 +83,19 @@ impl Kind for File {
         desired.path.clone()
     }
 
-    fn observe(keys: &[PathBuf], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|path| look(path, host)).collect()
+    fn observe_one(path: &PathBuf, host: &Host) -> Result<Observed, Fault> {
+        let Some(there) = host.metadata(path)? else { return Ok(Observed::Absent) };
+        if !there.is_file() {
+            return Ok(Observed::Other { what: kind_of(&there).to_owned() });
+        }
+        let Some(bytes) = host.read(path)? else { return Ok(Observed::Absent) };
+        Ok(Observed::File(FileState {
+            sha256: sha256(&bytes),
+            text: (there.len() <= LARGEST).then(|| String::from_utf8(bytes).ok()).flatten(),
+            mode: there.permissions().mode() & 0o7777,
+            uid: there.uid(),
+            gid: there.gid(),
+        }))
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -114,7 +125,8 @@ impl Kind for File {
     }
 
     fn apply(change: &Change, host: &Host, _: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
-        let now = look(&change.path, host)?.state().map_err(|_| changed_meanwhile(&change.path))?;
+        let now =
+            Self::observe_one(&change.path, host)?.state().map_err(|_| changed_meanwhile(&change.path))?;
         if !same(&now, &change.after) {
             if !same(&now, &change.before) {
                 return Err(changed_meanwhile(&change.path));
@@ -182,26 +194,6 @@ fn same(one: &Option<FileState>, other: &Option<FileState>) -> bool {
     one.as_ref().map(on_disk) == other.as_ref().map(on_disk)
 }
 
-/// SHA-256 in hexadecimal.
-pub fn sha256(bytes: &[u8]) -> String {
-    crate::host::sha256(bytes)
-}
-
-fn look(path: &Path, host: &Host) -> Result<Observed, Fault> {
-    let Some(there) = host.metadata(path)? else { return Ok(Observed::Absent) };
-    if !there.is_file() {
-        return Ok(Observed::Other { what: kind_of(&there).to_owned() });
-    }
-    let Some(bytes) = host.read(path)? else { return Ok(Observed::Absent) };
-    Ok(Observed::File(FileState {
-        sha256: sha256(&bytes),
-        text: (there.len() <= LARGEST).then(|| String::from_utf8(bytes).ok()).flatten(),
-        mode: there.permissions().mode() & 0o7777,
-        uid: there.uid(),
-        gid: there.gid(),
-    }))
-}
-
 fn write(change: &Change, exists: bool, host: &Host) -> Result<(), Fault> {
     let Some(after) = &change.after else { return host.remove_file(&change.path) };
     let unchanged = || if exists { host.read(&change.path) } else { Ok(None) };
@@ -249,7 +241,7 @@ mod tests {
         assert_eq!(plan(&wanted, &host), None);
         assert_eq!(apply(&change, &host).unwrap(), receipt, "a change made twice is made once");
         apply(&File::undo(&receipt).unwrap(), &host).unwrap();
-        assert_eq!(look(&wanted.path, &host).unwrap(), Observed::Absent);
+        assert_eq!(File::observe_one(&wanted.path, &host).unwrap(), Observed::Absent);
     }
 
     #[test]
@@ -257,11 +249,11 @@ mod tests {
         let (_root, host) = host();
         let (uid, gid) = host.owner().unwrap();
         host.write_atomically("/etc/x.conf", b"theirs\n", 0o600, uid, gid).unwrap();
-        let before = look(Path::new("/etc/x.conf"), &host).unwrap();
+        let before = File::observe_one(&"/etc/x.conf".into(), &host).unwrap();
         let receipt = apply(&plan(&desired(&host, "ours\n", 0o644), &host).unwrap(), &host).unwrap();
         assert_eq!(plan(&desired(&host, "ours\n", 0o644), &host), None);
         apply(&File::undo(&receipt).unwrap(), &host).unwrap();
-        assert_eq!(look(Path::new("/etc/x.conf"), &host).unwrap(), before);
+        assert_eq!(File::observe_one(&"/etc/x.conf".into(), &host).unwrap(), before);
     }
 
     #[test]
@@ -296,7 +288,7 @@ mod tests {
         assert_eq!(plan(&desired(&host, &large, 0o600), &host), None);
         apply(&File::undo(&receipt).unwrap(), &host).unwrap();
         assert_eq!(plan(&desired(&host, &large, 0o644), &host), None);
-        let observed = look(Path::new("/etc/x.conf"), &host).unwrap();
+        let observed = File::observe_one(&"/etc/x.conf".into(), &host).unwrap();
         assert!(File::diff(&desired(&host, "other", 0o644), &observed).is_err());
     }
 
@@ -305,12 +297,12 @@ mod tests {
         let (_root, host) = host();
         fs::create_dir_all(host.path("/etc/x.conf")).unwrap();
         assert_eq!(
-            look(Path::new("/etc/x.conf"), &host).unwrap(),
+            File::observe_one(&"/etc/x.conf".into(), &host).unwrap(),
             Observed::Other { what: "a directory".into() }
         );
         std::os::unix::fs::symlink("x.conf", host.path("/etc/link")).unwrap();
         assert_eq!(
-            look(Path::new("/etc/link"), &host).unwrap(),
+            File::observe_one(&"/etc/link".into(), &host).unwrap(),
             Observed::Other { what: "a symbolic link".into() }
         );
     }

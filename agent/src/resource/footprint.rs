@@ -23,7 +23,6 @@ use crate::host::{Fault, Host, processes, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// Files of skep that a host should not have. Their removal has no undo.
-#[derive(Debug)]
 pub enum Footprint {}
 
 /// The observed state.
@@ -64,15 +63,14 @@ impl Kind for Footprint {
 
     fn key(_: &Vec<Purpose>) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
         let own = Asked { names: packages::own::read(host), with_needs: true };
-        let observed = Observed {
+        Ok(Observed {
             files: files::find(host)?,
-            packages: Packages::observe(&[own], host)?.remove(0),
+            packages: Packages::observe_one(&own, host)?,
             containers: containers(host)?,
             network_mounts: network_mounts(host),
-        };
-        Ok(vec![observed; keys.len()])
+        })
     }
 
     fn diff(unwanted: &Vec<Purpose>, observed: &Observed) -> Result<Option<Change>, Problem> {

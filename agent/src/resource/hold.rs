@@ -9,7 +9,6 @@ use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// Packages that should be held, or should not be.
-#[derive(Debug)]
 pub enum Hold {}
 
 /// Which packages should be held.

@@ -14,7 +14,6 @@ use crate::mask::masked_output;
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// A command that a host should have run. skep does not know what it did, so only the user can undo it.
-#[derive(Debug)]
 pub enum Hook {}
 
 /// Where hosts record how hooks ended. The records are on disk, so that a run still knows after a reboot which hooks it
@@ -95,8 +94,10 @@ impl Kind for Hook {
         desired.id.clone()
     }
 
-    fn observe(keys: &[Id], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|id| look(id, host)).collect()
+    fn observe_one(id: &Id, host: &Host) -> Result<Observed, Fault> {
+        let text = host.read_text(host.note(note_file(id)))?;
+        let note = text.and_then(|text| serde_json::from_str::<Note>(&text).ok());
+        Ok(Observed { last: note.filter(|note| note.version == NOTE_VERSION) })
     }
 
     fn diff(desired: &Change, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -111,7 +112,8 @@ impl Kind for Hook {
     }
 
     fn apply(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<Receipt, Fault> {
-        if let Some(note) = look(&change.id, host)?.last.filter(|note| note.run == change.id.run) {
+        let Observed { last } = Self::observe_one(&change.id, host)?;
+        if let Some(note) = last.filter(|note| note.run == change.id.run) {
             let end = note.end.ok_or_else(|| interrupted(&change.id))?;
             return ended(&change.id, end);
         }
@@ -189,12 +191,6 @@ fn interrupted(id: &Id) -> Fault {
 
 fn note_file(id: &Id) -> PathBuf {
     Path::new(NOTES).join(format!("{}-{}-{}.json", id.name, id.when, id.phase))
-}
-
-fn look(id: &Id, host: &Host) -> Result<Observed, Fault> {
-    let text = host.read_text(host.note(note_file(id)))?;
-    let note = text.and_then(|text| serde_json::from_str::<Note>(&text).ok());
-    Ok(Observed { last: note.filter(|note| note.version == NOTE_VERSION) })
 }
 
 fn write_record(id: &Id, end: Option<Receipt>, host: &Host) -> Result<(), Fault> {
@@ -328,18 +324,18 @@ mod tests {
         assert_eq!(apply(&hook, &host).0.unwrap().status, 0);
         assert_eq!(apply(&hook, &host).0.unwrap().status, 0);
         assert_eq!(count(), 1);
-        assert_eq!(Hook::diff(&hook, &look(&hook.id, &host).unwrap()), Ok(None));
+        assert_eq!(Hook::diff(&hook, &Hook::observe_one(&hook.id, &host).unwrap()), Ok(None));
 
         // As after a kill: the hook has been started, and its end is not known.
         write_record(&hook.id, None, &host).unwrap();
         let fault = apply(&hook, &host).0.unwrap_err();
         assert!(fault.cause.contains("skep does not run it twice"), "{fault}");
-        assert!(Hook::diff(&hook, &look(&hook.id, &host).unwrap()).is_err());
+        assert!(Hook::diff(&hook, &Hook::observe_one(&hook.id, &host).unwrap()).is_err());
         assert_eq!(count(), 1);
 
         let mut next = hook;
         next.id.run = "r2".to_owned();
-        assert_eq!(Hook::diff(&next, &look(&next.id, &host).unwrap()), Ok(Some(next.clone())));
+        assert_eq!(Hook::diff(&next, &Hook::observe_one(&next.id, &host).unwrap()), Ok(Some(next.clone())));
         apply(&next, &host).0.unwrap();
         assert_eq!(count(), 2);
     }

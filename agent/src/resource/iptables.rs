@@ -11,7 +11,6 @@ use crate::host::{Fault, Host, Support, engine_data, processes};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// The programs that `iptables` and `ip6tables` run, as update-alternatives(1) selects them.
-#[derive(Debug)]
 pub enum Iptables {}
 
 /// The variants of iptables.
@@ -123,7 +122,6 @@ pub struct Change {
     /// What is chosen afterwards. None if the distribution decides.
     pub after: Choice,
     /// The choice for `ip6tables` before and afterwards, if it differs from that for `iptables`.
-    #[serde(default)]
     pub ip6tables: Option<(Choice, Choice)>,
     /// Whether a running engine is restarted.
     pub restart: bool,
@@ -151,18 +149,17 @@ impl Kind for Iptables {
 
     fn key(_: &Desired) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
         let engine = processes::find(host);
         let stale = |program| {
             engine.as_ref().map_or(Ok(false), |engine| engine::is_stale(host, link(program), engine))
         };
-        let observed = Observed {
+        Ok(Observed {
             iptables: look("iptables", host)?,
             ip6tables: look("ip6tables", host)?,
             running: engine.is_some(),
             stale: stale("iptables")? || stale("ip6tables")?,
-        };
-        Ok(vec![observed; keys.len()])
+        })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {

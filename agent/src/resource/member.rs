@@ -8,7 +8,6 @@ use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// Users that should be in a group. A change takes effect at their next login.
-#[derive(Debug)]
 pub enum Member {}
 
 /// A group, and the users to look for in it.
@@ -51,8 +50,32 @@ impl Kind for Member {
         desired.clone()
     }
 
-    fn observe(keys: &[Key], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|key| look(key, host)).collect()
+    /// Uses getent, which also knows users of directories such as LDAP. It exits with 2 if it does not know a name.
+    fn observe_one(key: &Key, host: &Host) -> Result<Observed, Fault> {
+        let lines = |database: &str, names: &[&str]| -> Result<Vec<Vec<String>>, Fault> {
+            let output = host.command("getent").args([database]).args(names).run()?;
+            if !matches!(output.status, 0 | 2) {
+                return Err(Fault::new(
+                    format!("getent {database} {}", names.join(" ")),
+                    output.last_words(),
+                ));
+            }
+            Ok(output.stdout.lines().map(|line| line.split(':').map(str::to_owned).collect()).collect())
+        };
+        let names: Vec<&str> = key.users.iter().map(String::as_str).collect();
+        let known = lines("passwd", &names)?;
+        let group = lines("group", &[&key.group])?.into_iter().next().unwrap_or_default();
+        let field = |fields: &[String], place: usize| fields.get(place).cloned().unwrap_or_default();
+        let (gid, listed) = (field(&group, 2), field(&group, 3));
+        let account = |user: &String| known.iter().find(|fields| fields.first() == Some(user));
+        let is_in = |user: &String| {
+            let primary = account(user).is_some_and(|fields| !gid.is_empty() && field(fields, 3) == gid);
+            primary || listed.split(',').any(|member| member == user)
+        };
+        Ok(Observed {
+            unknown: key.users.iter().filter(|user| account(user).is_none()).cloned().collect(),
+            members: key.users.iter().filter(|user| is_in(user)).cloned().collect(),
+        })
     }
 
     fn diff(desired: &Key, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -73,14 +96,15 @@ impl Kind for Member {
     fn apply(change: &Change, host: &Host, _: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
         let all =
             Key { group: change.group.clone(), users: change.add.union(&change.remove).cloned().collect() };
-        let before = look(&all, host)?.members;
+        let before = Self::observe_one(&all, host)?.members;
         let add: BTreeSet<String> = change.add.difference(&before).cloned().collect();
         let remove: BTreeSet<String> = change.remove.intersection(&before).cloned().collect();
         let turns = add.iter().map(|user| ("-a", user)).chain(remove.iter().map(|user| ("-d", user)));
         for (option, user) in turns {
             let output = host.run("gpasswd", &[option, user, &change.group])?;
-            let is_in =
-                look(&Key { users: [user.clone()].into(), ..all.clone() }, host)?.members.contains(user);
+            let is_in = Self::observe_one(&Key { users: [user.clone()].into(), ..all.clone() }, host)?
+                .members
+                .contains(user);
             if is_in != (option == "-a") {
                 let what = format!("gpasswd {option} {user} {}", change.group);
                 return Err(Fault::new(&what, output.last_words())
@@ -119,31 +143,6 @@ impl Kind for Member {
 
 fn list(names: &BTreeSet<String>) -> String {
     names.iter().map(String::as_str).collect::<Vec<_>>().join(", ")
-}
-
-/// Uses getent, which also knows users of directories such as LDAP. It exits with 2 if it does not know a name.
-fn look(key: &Key, host: &Host) -> Result<Observed, Fault> {
-    let lines = |database: &str, names: &[&str]| -> Result<Vec<Vec<String>>, Fault> {
-        let output = host.command("getent").args([database]).args(names).run()?;
-        if !matches!(output.status, 0 | 2) {
-            return Err(Fault::new(format!("getent {database} {}", names.join(" ")), output.last_words()));
-        }
-        Ok(output.stdout.lines().map(|line| line.split(':').map(str::to_owned).collect()).collect())
-    };
-    let names: Vec<&str> = key.users.iter().map(String::as_str).collect();
-    let known = lines("passwd", &names)?;
-    let group = lines("group", &[&key.group])?.into_iter().next().unwrap_or_default();
-    let field = |fields: &[String], place: usize| fields.get(place).cloned().unwrap_or_default();
-    let (gid, listed) = (field(&group, 2), field(&group, 3));
-    let account = |user: &String| known.iter().find(|fields| fields.first() == Some(user));
-    let is_in = |user: &String| {
-        let primary = account(user).is_some_and(|fields| !gid.is_empty() && field(fields, 3) == gid);
-        primary || listed.split(',').any(|member| member == user)
-    };
-    Ok(Observed {
-        unknown: key.users.iter().filter(|user| account(user).is_none()).cloned().collect(),
-        members: key.users.iter().filter(|user| is_in(user)).cloned().collect(),
-    })
 }
 
 #[cfg(test)]

@@ -9,7 +9,6 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChang
 
 /// A kernel module that should be loaded, now and after each boot. Undo leaves it loaded until the next boot, because
 /// something may use it by then.
-#[derive(Debug)]
 pub enum Module {}
 
 /// A module as it should be.

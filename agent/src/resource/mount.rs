@@ -20,7 +20,6 @@ mod unit_name;
 pub use unit_name::unit_name;
 
 /// A share that a host should have mounted, now and after each boot.
-#[derive(Debug)]
 pub enum Mount {}
 
 /// A mount as it should be.

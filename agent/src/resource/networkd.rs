@@ -28,7 +28,6 @@ fn own_text() -> String {
 }
 
 /// systemd-networkd and dhcpcd leave the interfaces of containers alone.
-#[derive(Debug)]
 pub enum Networkd {}
 
 /// The observed state.
@@ -62,7 +61,7 @@ impl Kind for Networkd {
 
     fn key((): &()) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
         let running = processes::find(host).is_some();
         let taken_by = taken_by(host);
         let text = match taken_by.as_deref() {
@@ -73,8 +72,7 @@ impl Kind for Networkd {
                 .read_text(FILE)?
                 .or(host.read_text(dhcpcd::FILE)?.filter(|text| dhcpcd::has_own_lines(text))),
         };
-        let observed = Observed { taken_by, text, running };
-        Ok(vec![observed; keys.len()])
+        Ok(Observed { taken_by, text, running })
     }
 
     fn diff((): &(), observed: &Observed) -> Result<Option<Change>, Problem> {

@@ -10,7 +10,6 @@ use crate::host::{Fault, Host, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 /// The unit `NAME.service` with the folder `/etc/NAME`. It runs with exactly these files, or it does not exist.
-#[derive(Debug)]
 pub enum OwnUnit {}
 
 /// The texts of the unit's file and of the files in its folder, by their paths. Empty if there is no such unit.
@@ -77,8 +76,22 @@ impl Kind for OwnUnit {
         desired.name.clone()
     }
 
-    fn observe(keys: &[String], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|name| look(name, host)).collect()
+    fn observe_one(name: &String, host: &Host) -> Result<Observed, Fault> {
+        let (folder, mut files) = (folder(name), Files::new());
+        let names = host.names(&folder.to_string_lossy())?;
+        let own = names.iter().filter(|name| !name.starts_with('.')).map(|name| folder.join(name));
+        for path in own.chain([unit_file(name)]) {
+            files.extend(host.read_text(&path)?.map(|text| (path, text)));
+        }
+        if files.is_empty() {
+            return Ok(Observed::default());
+        }
+        let state =
+            systemd::show(host, &[&format!("{name}.service")], "UnitFileState,ActiveState")?.remove(0);
+        let is =
+            |key: &str, wanted: &[&str]| state.get(key).is_some_and(|value| wanted.contains(&value.as_str()));
+        let runs = is("UnitFileState", &["enabled"]) && is("ActiveState", &["active", "reloading"]);
+        Ok(Observed { files, runs: runs && host.metadata(mark(name))?.is_none() })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -88,7 +101,7 @@ impl Kind for OwnUnit {
 
     fn apply(change: &Change, host: &Host, _: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
         let (Desired { name, files, .. }, before) = (&change.after, &change.before);
-        let now = look(name, host)?;
+        let now = Self::observe_one(name, host)?;
         let is_foreign = |(path, text): &(&PathBuf, &String)| {
             ![before, files].iter().any(|known| known.get(*path) == Some(text))
         };
@@ -97,7 +110,7 @@ impl Kind for OwnUnit {
         }
         check(&change.after, host)?;
         switch(name, &now, files, host).inspect_err(|_| {
-            let _ = look(name, host).and_then(|now| switch(name, &now, before, host));
+            let _ = Self::observe_one(name, host).and_then(|now| switch(name, &now, before, host));
         })?;
         Ok(change.clone())
     }
@@ -134,23 +147,6 @@ impl Kind for OwnUnit {
         let text = changes.min_by_key(|change| change.path.extension().is_none_or(|end| end != "conf"));
         Description { text, ..Description::line(format!("{verb} {name}.service")) }
     }
-}
-
-fn look(name: &str, host: &Host) -> Result<Observed, Fault> {
-    let (folder, mut files) = (folder(name), Files::new());
-    let names = host.names(&folder.to_string_lossy())?;
-    let own = names.iter().filter(|name| !name.starts_with('.')).map(|name| folder.join(name));
-    for path in own.chain([unit_file(name)]) {
-        files.extend(host.read_text(&path)?.map(|text| (path, text)));
-    }
-    if files.is_empty() {
-        return Ok(Observed::default());
-    }
-    let state = systemd::show(host, &[&format!("{name}.service")], "UnitFileState,ActiveState")?.remove(0);
-    let is =
-        |key: &str, wanted: &[&str]| state.get(key).is_some_and(|value| wanted.contains(&value.as_str()));
-    let runs = is("UnitFileState", &["enabled"]) && is("ActiveState", &["active", "reloading"]);
-    Ok(Observed { files, runs: runs && host.metadata(mark(name))?.is_none() })
 }
 
 fn check(Desired { name, files, check }: &Desired, host: &Host) -> Result<(), Fault> {

@@ -32,7 +32,6 @@ pub(super) use apt::Apt;
 const RUNTIME: &str = "containerd";
 
 /// Packages that a host should have.
-#[derive(Debug)]
 pub enum Packages {}
 
 /// Packages as they should be.
@@ -58,7 +57,6 @@ pub struct Desired {
     pub leave_repair: bool,
     /// The running unit that the packages belong to. It is interrupted if an installed package changes, and runs again
     /// afterwards.
-    #[serde(default)]
     pub service: Option<String>,
 }
 
@@ -119,7 +117,6 @@ pub struct Change {
     #[serde(default)]
     pub change_held: bool,
     /// The running unit that is interrupted.
-    #[serde(default)]
     pub service: Option<String>,
 }
 
@@ -136,7 +133,6 @@ pub struct Receipt {
     #[serde(default)]
     pub chosen: BTreeSet<String>,
     /// The unit that was interrupted.
-    #[serde(default)]
     pub service: Option<String>,
 }
 

@@ -10,7 +10,6 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 pub(super) const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 /// A reboot. The caller waits for the host and then observes it again.
-#[derive(Debug)]
 pub enum Reboot {}
 
 /// A reboot that a host needs.
@@ -40,8 +39,8 @@ impl Kind for Reboot {
 
     fn key(_: &Desired) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
-        Ok(vec![Observed { boot_id: boot_id(host)? }; keys.len()])
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
+        Ok(Observed { boot_id: boot_id(host)? })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Desired>, Problem> {

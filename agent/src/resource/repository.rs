@@ -18,7 +18,6 @@ pub mod sources;
 const SOURCES: &str = "/etc/apt/sources.list.d";
 
 /// An apt repository that a host should install from.
-#[derive(Debug)]
 pub enum Repository {}
 
 /// Identifies a repository.
@@ -130,8 +129,30 @@ impl Kind for Repository {
         desired.key.clone()
     }
 
-    fn observe(keys: &[Key], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|key| look(key, host)).collect()
+    fn observe_one(asked: &Key, host: &Host) -> Result<Observed, Fault> {
+        let own = source_file(&asked.name);
+        let path = key_file(&asked.name);
+        let bytes = host.read(&path)?;
+        // apt fetches as a user of its own, and that user has to be able to read the key.
+        let readable = host.metadata(&path)?.is_some_and(|file| file.permissions().mode() & 0o004 != 0);
+        let fingerprint =
+            bytes.as_deref().filter(|_| readable).and_then(|bytes| openpgp::fingerprint(bytes).ok());
+        let mut others = BTreeMap::new();
+        for path in source_files(host)?.into_iter().filter(|path| *path != own) {
+            // A file that is not text has no entry for this repository.
+            let text = host.read(&path)?.and_then(|bytes| String::from_utf8(bytes).ok());
+            if let Some(text) =
+                text.filter(|text| sources::without(text, is_deb822(&path), &asked.places).is_some())
+            {
+                others.insert(path, text);
+            }
+        }
+        let key = bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        let mut also = BTreeMap::new();
+        for path in &asked.also {
+            also.extend(host.read_text(path)?.map(|text| (path.clone(), text)));
+        }
+        Ok(Observed { text: host.read_text(&own)?, key, fingerprint, others, also })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -244,32 +265,6 @@ pub fn key_file(name: &str) -> String {
 
 fn is_deb822(path: &str) -> bool {
     path.ends_with(".sources")
-}
-
-fn look(asked: &Key, host: &Host) -> Result<Observed, Fault> {
-    let own = source_file(&asked.name);
-    let path = key_file(&asked.name);
-    let bytes = host.read(&path)?;
-    // apt fetches as a user of its own, and that user has to be able to read the key.
-    let readable = host.metadata(&path)?.is_some_and(|file| file.permissions().mode() & 0o004 != 0);
-    let fingerprint =
-        bytes.as_deref().filter(|_| readable).and_then(|bytes| openpgp::fingerprint(bytes).ok());
-    let mut others = BTreeMap::new();
-    for path in source_files(host)?.into_iter().filter(|path| *path != own) {
-        // A file that is not text has no entry for this repository.
-        let text = host.read(&path)?.and_then(|bytes| String::from_utf8(bytes).ok());
-        if let Some(text) =
-            text.filter(|text| sources::without(text, is_deb822(&path), &asked.places).is_some())
-        {
-            others.insert(path, text);
-        }
-    }
-    let key = bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    let mut also = BTreeMap::new();
-    for path in &asked.also {
-        also.extend(host.read_text(path)?.map(|text| (path.clone(), text)));
-    }
-    Ok(Observed { text: host.read_text(&own)?, key, fingerprint, others, also })
 }
 
 /// Every file that apt reads sources from.

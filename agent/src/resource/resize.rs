@@ -31,7 +31,6 @@ const TARGETS: [&str; 2] = ["multi-user.target", "basic.target"];
 const LIMIT: Duration = Duration::from_mins(7);
 
 /// A root file system that has its full size. It cannot be undone.
-#[derive(Debug)]
 pub enum Resize {}
 
 /// What is left of the resize.
@@ -106,8 +105,8 @@ impl Kind for Resize {
 
     fn key((): &()) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Option<Pending>>, Fault> {
-        Ok(vec![Pending::read(host); keys.len()])
+    fn observe_one((): &(), host: &Host) -> Result<Option<Pending>, Fault> {
+        Ok(Pending::read(host))
     }
 
     fn diff((): &(), observed: &Option<Pending>) -> Result<Option<()>, Problem> {

@@ -9,7 +9,6 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChang
 
 /// A file of settings that the SSH server should read. The settings are checked before the server reads them. If
 /// another file overrides them, the change is reverted. Open connections stay open.
-#[derive(Debug)]
 pub enum Sshd {}
 
 /// The directory of the file. Distributions include it before all other settings, and the first value of a setting
@@ -67,21 +66,17 @@ impl Kind for Sshd {
         desired.name.clone()
     }
 
-    fn observe(keys: &[String], host: &Host) -> Result<Vec<Observed>, Fault> {
+    fn observe_one(name: &String, host: &Host) -> Result<Observed, Fault> {
         let included = host.read_text(CONFIG)?.unwrap_or_default().lines().any(includes);
-        keys.iter()
-            .map(|name| {
-                let written = modified(host, &path(name))?;
-                let read = modified(host, &PathBuf::from(PID_FILE))?;
-                let stale = written.zip(read).is_some_and(|(written, read)| read < written);
-                let text = host.read_text(path(name))?;
-                let mut overridden = None;
-                for setting in settings(text.as_deref().unwrap_or_default()) {
-                    overridden = overridden.or(winner(setting, &path(name), host)?);
-                }
-                Ok(Observed { text, included, stale, overridden })
-            })
-            .collect()
+        let written = modified(host, &path(name))?;
+        let read = modified(host, &PathBuf::from(PID_FILE))?;
+        let stale = written.zip(read).is_some_and(|(written, read)| read < written);
+        let text = host.read_text(path(name))?;
+        let mut overridden = None;
+        for setting in settings(text.as_deref().unwrap_or_default()) {
+            overridden = overridden.or(winner(setting, &path(name), host)?);
+        }
+        Ok(Observed { text, included, stale, overridden })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {

@@ -19,7 +19,6 @@ use crate::raft::Readdresser;
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// The addresses in the files of a member. A second change with the same addresses only restarts the engine.
-#[derive(Debug)]
 pub enum SwarmAddresses {}
 
 /// The addresses that the files should have.
@@ -49,8 +48,8 @@ impl Kind for SwarmAddresses {
 
     fn key(_: &Addresses) {}
 
-    fn observe(keys: &[()], _: &Host) -> Result<Vec<()>, Fault> {
-        Ok(keys.to_vec())
+    fn observe_one((): &(), _: &Host) -> Result<(), Fault> {
+        Ok(())
     }
 
     fn diff(desired: &Addresses, (): &()) -> Result<Option<Addresses>, Problem> {

@@ -9,7 +9,6 @@ use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 /// A kernel parameter that should have a value, now and after each boot.
-#[derive(Debug)]
 pub enum Sysctl {}
 
 /// A parameter as it should be.
@@ -61,10 +60,8 @@ impl Kind for Sysctl {
         desired.key.clone()
     }
 
-    fn observe(keys: &[String], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter()
-            .map(|key| Ok(Observed { running: running(key, host)?, configured: host.read_text(file(key))? }))
-            .collect()
+    fn observe_one(key: &String, host: &Host) -> Result<Observed, Fault> {
+        Ok(Observed { running: running(key, host)?, configured: host.read_text(file(key))? })
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {

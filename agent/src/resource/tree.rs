@@ -15,7 +15,6 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChang
 use crate::sync::created::{self, Created, Own};
 
 /// Files and folders below one path.
-#[derive(Debug)]
 pub enum Tree {}
 
 /// The name of the only file in a source.
@@ -68,7 +67,6 @@ pub struct Desired {
     /// All of them.
     pub entries: Entries,
     /// The text of the only file, to show the difference.
-    #[serde(default)]
     pub text: Option<String>,
     /// Whether a file that was there before keeps its owner and group. Such a folder always does.
     #[serde(default)]
@@ -124,7 +122,6 @@ pub struct Change {
     #[serde(default)]
     pub source: PathBuf,
     /// The text of the only file, before and after.
-    #[serde(default)]
     pub texts: Option<(Option<String>, String)>,
 }
 

@@ -7,7 +7,6 @@ use crate::host::{Fault, Host, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// A systemd unit that should be enabled, running, or not.
-#[derive(Debug)]
 pub enum Unit {}
 
 /// A unit as it should be.

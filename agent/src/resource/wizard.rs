@@ -27,7 +27,6 @@ pub(crate) const REPLACEMENT: &str = "/var/lib/skep/replacement-";
 /// What the wizard would have done for the system: consoles no longer log anybody in without a password, the network is
 /// waited for at boot, the greeting is shown, the SSH server accepts the language of its clients, and the wizard never
 /// starts. It cannot be undone, because the image lets anybody log in at its console.
-#[derive(Debug)]
 pub enum Wizard {}
 
 /// The directory with the host keys of the SSH server.
@@ -109,8 +108,24 @@ impl Kind for Wizard {
 
     fn key((): &()) {}
 
-    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
-        keys.iter().map(|()| look(host)).collect()
+    fn observe_one((): &(), host: &Host) -> Result<Observed, Fault> {
+        if host.metadata("/etc/armbian-release")?.is_none() {
+            return Ok(Observed { preset_users: preset_users(host), ..Observed::default() });
+        }
+        let config = host.read_text(SSHD_CONFIG)?.unwrap_or_default();
+        let accepts = config.lines().any(|line| line.trim_start().starts_with("AcceptEnv "));
+        Ok(Observed {
+            armbian: true,
+            marker: host.metadata(MARKER)?.is_some(),
+            autologin: autologins(host)?,
+            open: consoles::open(host),
+            skipped: host.metadata(SKIPPED)?.is_some(),
+            preset_users: preset_users(host),
+            waits_not: waits_not(host)?,
+            silent: silent(host)?,
+            deaf: (!accepts && with_accept_env(&config) != config).then_some(config),
+            empty_keys: empty_keys(host)?,
+        })
     }
 
     fn diff((): &(), observed: &Observed) -> Result<Option<Change>, Problem> {
@@ -215,26 +230,6 @@ fn with_accept_env(text: &str) -> String {
         _ => line.to_owned(),
     };
     text.split('\n').map(open).collect::<Vec<_>>().join("\n")
-}
-
-fn look(host: &Host) -> Result<Observed, Fault> {
-    if host.metadata("/etc/armbian-release")?.is_none() {
-        return Ok(Observed { preset_users: preset_users(host), ..Observed::default() });
-    }
-    let config = host.read_text(SSHD_CONFIG)?.unwrap_or_default();
-    let accepts = config.lines().any(|line| line.trim_start().starts_with("AcceptEnv "));
-    Ok(Observed {
-        armbian: true,
-        marker: host.metadata(MARKER)?.is_some(),
-        autologin: autologins(host)?,
-        open: consoles::open(host),
-        skipped: host.metadata(SKIPPED)?.is_some(),
-        preset_users: preset_users(host),
-        waits_not: waits_not(host)?,
-        silent: silent(host)?,
-        deaf: (!accepts && with_accept_env(&config) != config).then_some(config),
-        empty_keys: empty_keys(host)?,
-    })
 }
 
 /// The users in [`PRESET_USERS`] whose password has not changed since, and that of DietPi if it has its published one.
