@@ -1,8 +1,14 @@
 //! ASCII armor around OpenPGP keys (RFC 9580, 6.2). apt reads keys in files named `.asc` in this form only.
 
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD, STANDARD};
+use base64::{Engine as _, alphabet};
+use crc::{CRC_24_OPENPGP, Crc, NoTable};
+
 const BEGIN: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----";
 const END: &str = "-----END PGP PUBLIC KEY BLOCK-----";
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+/// Reads Base64 without its padding, and ignores the bits after the last byte.
+const LENIENT: GeneralPurpose =
+    GeneralPurpose::new(&alphabet::STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
 
 /// The bytes in an armor. None if the file has no armor. If there are several armors, their bytes are joined.
 pub(super) fn decode(file: &[u8]) -> Option<Result<Vec<u8>, &'static str>> {
@@ -22,50 +28,14 @@ fn block(text: &str) -> Result<Vec<u8>, &'static str> {
     let data = lines
         .skip_while(|line| line.contains(": "))
         .filter(|line| !line.is_empty() && !line.starts_with('='));
-    base64(&data.collect::<String>()).ok_or(BROKEN)
-}
-
-fn base64(text: &str) -> Option<Vec<u8>> {
-    let digits = text.trim_end_matches('=');
-    let mut bytes = Vec::with_capacity(digits.len() * 3 / 4);
-    let (mut buffer, mut bits) = (0_u32, 0);
-    for digit in digits.bytes() {
-        let value = ALPHABET.iter().position(|known| *known == digit)?;
-        buffer = (buffer << 6 | u32::try_from(value).ok()?) & 0xffff;
-        bits += 6;
-        if bits >= 8 {
-            bits -= 8;
-            bytes.push(u8::try_from(buffer >> bits & 0xff).ok()?);
-        }
-    }
-    (digits.len() % 4 != 1).then_some(bytes)
+    LENIENT.decode(data.collect::<String>().trim_end_matches('=')).map_err(|_| BROKEN)
 }
 
 /// The armor around bytes, with the checksum that older readers want.
 pub(super) fn encode(bytes: &[u8]) -> String {
-    let lines: Vec<String> = bytes.chunks(48).map(to_base64).collect();
-    let [_, sum @ ..] = crc24(bytes).to_be_bytes();
-    format!("{BEGIN}\n\n{}\n={}\n{END}\n", lines.join("\n"), to_base64(&sum))
-}
-
-fn to_base64(bytes: &[u8]) -> String {
-    let group = |chunk: &[u8]| {
-        let number = (0..3)
-            .fold(0_usize, |number, place| number << 8 | usize::from(chunk.get(place).copied().unwrap_or(0)));
-        let digit = |place: usize| char::from(ALPHABET[number >> (18 - 6 * place) & 63]);
-        (0..4).map(|place| if place <= chunk.len() { digit(place) } else { '=' }).collect::<String>()
-    };
-    bytes.chunks(3).map(group).collect()
-}
-
-/// RFC 9580, 6.1.1.
-fn crc24(bytes: &[u8]) -> u32 {
-    bytes.iter().fold(0x00b7_04ce, |crc, byte| {
-        (0..8).fold(crc ^ u32::from(*byte) << 16, |crc, _| {
-            let crc = crc << 1;
-            if crc & 0x0100_0000 == 0 { crc } else { crc ^ 0x0186_4cfb }
-        })
-    })
+    let lines: Vec<String> = bytes.chunks(48).map(|line| STANDARD.encode(line)).collect();
+    let [_, sum @ ..] = Crc::<u32, NoTable>::new(&CRC_24_OPENPGP).checksum(bytes).to_be_bytes();
+    format!("{BEGIN}\n\n{}\n={}\n{END}\n", lines.join("\n"), STANDARD.encode(sum))
 }
 
 #[cfg(test)]
