@@ -43,8 +43,9 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         ([.., id], Some(process)) if words.contains(&"exec") => drop(give_groups(process, id)),
         ([.., id, signal], _) if words.contains(&"kill") => drop(signals::note(id, signal)),
         ([.., id], _) if words.contains(&"delete") => {
-            replug::forget(id);
-            signals::forget(id);
+            for folder in [replug::NOTES, signals::NOTES] {
+                let _ = note_of(folder, id).map(fs::remove_file);
+            }
         }
         _ => {}
     }

@@ -139,6 +139,17 @@ pub(crate) fn files_in(host: &Host, folder: &str) -> Vec<String> {
     host.names(folder).unwrap_or_default().iter().map(|name| format!("{folder}/{name}")).collect()
 }
 
+/// The paths in a folder. Empty if it cannot be read.
+pub(crate) fn entries(folder: &Path) -> Vec<PathBuf> {
+    std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+}
+
+/// The name servers of a resolv.conf(5).
+pub(crate) fn name_servers(text: &str) -> Vec<String> {
+    let server = |line: &str| Some(line.strip_prefix("nameserver")?.split_whitespace().next()?.to_owned());
+    text.lines().filter_map(server).collect()
+}
+
 /// Does `work` for all items at the same time. Returns the results in the order of the items.
 pub(crate) fn at_once<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     std::thread::scope(|scope| {

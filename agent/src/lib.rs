@@ -19,3 +19,8 @@ pub mod server;
 mod streams;
 pub mod sync;
 pub mod wire;
+
+/// Lets serde leave out a field that has its default.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

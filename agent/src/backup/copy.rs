@@ -13,7 +13,7 @@ use super::unbound::Paths;
 use super::unreadable::Made;
 use super::volume::{SHARE, Volume, VolumeKind, groups};
 use super::{Job, Mode, Presence, Purpose, Snapshot, disk, now};
-use crate::host::{Fault, mounts, text};
+use crate::host::{Fault, mounts};
 
 /// 2026-01-01. A clock before that was never set, and such a snapshot would be the first to be removed.
 const EARLIEST: u64 = 1_767_225_600;
@@ -131,14 +131,7 @@ impl Worker<'_> {
         volumes.retain(|volume| {
             volume.kind == VolumeKind::Local || (volume.kind == VolumeKind::Folder && is_data(volume))
         });
-        for (name, path) in &self.settings.shares {
-            volumes.push(Volume {
-                name: name.clone(),
-                kind: VolumeKind::Share,
-                path: path.clone(),
-                ..Volume::default()
-            });
-        }
+        volumes.extend(self.settings.shares.iter().map(|(name, path)| Volume::share(name, path)));
         Ok(volumes)
     }
 
@@ -158,7 +151,7 @@ impl Worker<'_> {
             .ancestors()
             .find_map(|path| path.canonicalize().ok())
             .filter(|_| volume.kind == VolumeKind::Folder)?;
-        let table: Vec<_> = mounts::rows(&text(self.host, "/proc/self/mountinfo")).collect();
+        let table = mounts::table(self.host);
         let source = &mounts::covering(&table, &real).filter(|row| is_remote(&row.info.fstype))?.info.source;
         let help =
             format!("back it up on that server, and write `{}: skip` under `backup.volumes`", volume.name);

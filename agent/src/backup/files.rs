@@ -7,17 +7,12 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use super::volume::{REPLACED, STAGED};
-use crate::host::Fault;
 use crate::host::platform::sync_file_system;
 use crate::host::space::Space;
+use crate::host::{Fault, entries};
 
 /// What a restore leaves free, so that the engine and the swarm keep working.
 const RESERVE: u64 = 200 << 20;
-
-/// The paths in a folder. Empty if it cannot be read.
-pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
-    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
-}
 
 /// Whether a restore has made this path, for data that are not in use.
 pub(super) fn is_set_aside(path: &Path) -> bool {

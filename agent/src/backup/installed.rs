@@ -89,7 +89,7 @@ impl Installed {
 pub(crate) fn folders_with_files(host: &Host) -> Vec<String> {
     let Ok(settings) = Settings::read(host, SETTINGS) else { return Vec::new() };
     let state = State::read(host, 0).ok().flatten().unwrap_or_default();
-    let table: Vec<_> = mounts::rows(&text(host, "/proc/self/mountinfo")).collect();
+    let table = mounts::table(host);
     let names: BTreeSet<_> = settings.volumes.keys().chain(state.volumes.keys()).collect();
     let copied = names.into_iter().filter(|name| is_folder(name) && !settings.mode(name).is_skipped());
     copied

@@ -14,7 +14,7 @@ use super::owner::Owner;
 use super::places::{AGAIN, FREQUENT, JOBS, NIGHTLY, SETTINGS, SWARM_FILE, SWARM_TAG};
 use super::restic::{LONG, Pass, Restic};
 use super::{Night, Settings, State, freeze, now, open, swap};
-use crate::host::{Fault, Host};
+use crate::host::{Fault, Host, entries};
 
 /// What a node should do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -143,10 +143,7 @@ pub(super) fn noted(host: &Host, id: &str, done: Result<(), Fault>) -> Result<()
 pub(super) fn end(host: &Host, id: &str) -> Result<(), Fault> {
     freeze::thaw_after_kill(LocalEngine(host), &file(host, id, freeze::LIST))?;
     let sockets = file(host, id, "ssh").display().to_string();
-    for path in super::files::entries(&host.path(JOBS))
-        .iter()
-        .filter(|path| path.to_string_lossy().starts_with(&sockets))
-    {
+    for path in entries(&host.path(JOBS)).iter().filter(|path| path.to_string_lossy().starts_with(&sockets)) {
         let _ = fs::remove_file(path);
     }
     // While the next job runs, the state is its own.

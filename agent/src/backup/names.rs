@@ -4,12 +4,11 @@
 
 use std::fs::File;
 use std::net::IpAddr;
-use std::thread;
 use std::time::Duration;
 
 use super::places::{JOBS, STATE};
 use super::{Settings, Target};
-use crate::host::{Fault, Host, text};
+use crate::host::{Fault, Host, at_once, text};
 use crate::resource::file::sha256;
 
 /// A second name server is asked after five seconds.
@@ -53,14 +52,7 @@ fn name_in(url: &str) -> Option<&str> {
 fn addresses(host: &Host, names: &[String]) -> String {
     let file = format!("{STATE}/addresses");
     let known = text(host, &file);
-    let lines: String = thread::scope(|scope| {
-        let lookups = Vec::from_iter(
-            names
-                .iter()
-                .map(|name| scope.spawn(|| look_up(host, name).unwrap_or_else(|| lines_of(name, &known)))),
-        );
-        lookups.into_iter().filter_map(|lookup| lookup.join().ok()).collect()
-    });
+    let lines = at_once(names, |name| look_up(host, name).unwrap_or_else(|| lines_of(name, &known))).concat();
     // A full disk must not prevent a backup.
     let _ = write(host, &file, &lines);
     lines

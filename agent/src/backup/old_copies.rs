@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::engine::LocalEngine;
 use super::exposed::{real_path, without_links};
-use super::files::{entries, files_below, remove_all};
+use super::files::{files_below, remove_all};
 use super::folders::is_folder;
 use super::installed::is_local;
 use super::peers::Holding;
@@ -16,7 +16,7 @@ use super::volume::{REPLACED, Volume, VolumeKind};
 use super::{State, job};
 use crate::call::Call;
 use crate::host::mounts::{self, Row};
-use crate::host::{Fault, Host};
+use crate::host::{Fault, Host, entries};
 
 /// The folders in and beside which the controller wants to know what is set aside.
 #[derive(Serialize, Deserialize)]

@@ -139,11 +139,6 @@ impl Holding {
         holding
     }
 
-    /// Whether the host has nothing of a holder.
-    pub fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-
     /// Whether it has the repository of a node, ready for use.
     pub fn has(&self, node: &str) -> bool {
         self.repositories.iter().any(|state| state.repository == node)

@@ -246,7 +246,7 @@ impl<'h> Restic<'h> {
         }
         // A look at the path follows links, and starts an automount.
         let real = target.ancestors().find_map(|folder| self.host.path(folder).canonicalize().ok());
-        let table: Vec<_> = mounts::rows(&text(self.host, "/proc/self/mountinfo")).collect();
+        let table = mounts::table(self.host);
         match real.and_then(|real| mounts::covering(&table, &real)) {
             Some(row) if row.at != Path::new("/") => Ok(!is_remote(&row.info.fstype)),
             _ => Err(Fault::new(target.display(), "nothing is mounted there").help(

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::cause::is_damage;
 use super::disk::{find_awaited, place};
-use super::files::{check_room, count_files, entries, files_below, remove_all, rename, sync_disk};
+use super::files::{check_room, count_files, files_below, remove_all, rename, sync_disk};
 use super::folders::is_folder;
 use super::job::Worker;
 use super::places::{FETCHED, repository_name};
@@ -15,7 +15,7 @@ use super::restic_output::unrestored;
 use super::swap::{Site, bound_since, in_use, staying_in, take_out_of_use};
 use super::volume::{SHARE, STAGED, Volume};
 use super::{Mode, Presence, Snapshot, Source, unbound, unreadable};
-use crate::host::{Fault, http, text};
+use crate::host::{Fault, entries, http, text};
 
 /// The folder that restic writes to.
 pub(super) const PART: &str = "part";

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use super::exposed::{real_path, without_links};
-use super::files::{count_files, entries, remove_all, rename};
+use super::files::{count_files, remove_all, rename};
 use super::job::Worker;
 use super::restore::{not_fetched, restored_in};
 use super::volume::{SHARE, STAGED};
-use crate::host::Fault;
+use crate::host::{Fault, entries};
 
 impl Worker<'_> {
     /// The share, and the folder to fill. `shares/media/old` is the folder `old` in the share `media`.

@@ -60,7 +60,7 @@ impl Readiness {
         let wanted: Vec<String> =
             serde_json::from_slice(text(host, &host.note(WANTED)).as_bytes()).unwrap_or_default();
         let mut has = LocalEngine(host).images_among(wanted.iter().filter(|name| !is_folder(name)));
-        let table: Vec<_> = mounts::rows(&text(host, "/proc/self/mountinfo")).collect();
+        let table = mounts::table(host);
         let exists = |path: &str| !is_local(&table, path) || host.path(path).exists();
         has.extend(wanted.into_iter().filter(|name| is_folder(name) && exists(name)));
         let changed = |path: &str| host.path(path).metadata().map_or(0, |file| file.mtime().unsigned_abs());

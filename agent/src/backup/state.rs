@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::places::{STATE_FILE, state_file};
 use crate::host::{Fault, Host};
+use crate::is_default;
 
 /// The state of a node's backups. Times are seconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,10 +75,6 @@ pub struct Night {
     pub began: u64,
     /// How often it may still be tried.
     pub tries_left: u8,
-}
-
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }
 
 /// What is known about one volume.

@@ -16,12 +16,12 @@ use skep_wait::Wait;
 use super::disk::check_writable;
 use super::engine::LocalEngine;
 use super::exposed::{real_path, without_links};
-use super::files::{entries, has_files_outside, is_set_aside, make_folders, remove_all, rename};
+use super::files::{has_files_outside, is_set_aside, make_folders, remove_all, rename};
 use super::folders::is_folder;
 use super::volume::{REPLACED, STAGED, Volume};
 use super::{job, now, unbound, without_engine};
 use crate::host::failing::takes_writes;
-use crate::host::{Fault, Host, mounts, text};
+use crate::host::{Fault, Host, entries, mounts, text};
 
 /// How long containers may take to stop.
 const STOP_LIMIT: Duration = Duration::from_secs(600);

@@ -4,11 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use super::files::entries;
 use super::peers::NODES;
 use super::places::JOBS;
 use super::restic::Restic;
-use crate::host::{CommandOutput, Fault, OWN_AUTHORITIES, text};
+use crate::host::{CommandOutput, Fault, OWN_AUTHORITIES, entries, text};
 
 /// How long a server may take for a list.
 const LIMIT: Duration = Duration::from_secs(30);

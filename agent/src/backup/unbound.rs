@@ -13,9 +13,9 @@ use super::places::SETTINGS;
 use super::target::remote_folder;
 use super::volume::{Volume, VolumeKind};
 use super::{Mode, Presence, Settings, State};
+use crate::host::Fault;
 use crate::host::engine_data::containerd_root;
 use crate::host::mounts::{self, Row};
-use crate::host::{Fault, text};
 
 /// File systems that have no files of their own.
 const WITHOUT_DATA: [&str; 5] = ["autofs", "nsfs", "overlay", "squashfs", "tmpfs"];
@@ -53,7 +53,7 @@ impl<'a> Paths<'a> {
             state,
             bound: volumes.iter().filter(|volume| volume.kind == VolumeKind::Folder).cloned().collect(),
             foreign,
-            mounts: mounts::rows(&text(engine.0, "/proc/self/mountinfo")).collect(),
+            mounts: mounts::table(engine.0),
         })
     }
 

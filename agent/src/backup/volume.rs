@@ -1,7 +1,7 @@
 //! The volumes of one engine, with the containers that use them. The controller lists them in the same way.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -112,6 +112,11 @@ impl Volume {
     /// A folder that no container has.
     pub fn folder(name: &str) -> Self {
         Self { name: name.to_owned(), kind: VolumeKind::Folder, path: name.into(), ..Self::default() }
+    }
+
+    /// A folder that the node shares.
+    pub(crate) fn share(name: &str, path: &Path) -> Self {
+        Self { name: name.to_owned(), kind: VolumeKind::Share, path: path.to_owned(), ..Self::default() }
     }
 
     fn of(volume: skep_docker::Volume<'_>) -> Self {

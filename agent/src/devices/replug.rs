@@ -9,7 +9,7 @@ use super::{GRACE_LABEL, note_of};
 use crate::host::Host;
 
 /// Has a file for each container with devices, until runc deletes the container.
-const NOTES: &str = "/run/skep-devices";
+pub(super) const NOTES: &str = "/run/skep-devices";
 
 pub(super) fn note(id: &str, granted: &[Granted]) -> Option<()> {
     fs::create_dir_all(NOTES).ok()?;
@@ -18,10 +18,6 @@ pub(super) fn note(id: &str, granted: &[Granted]) -> Option<()> {
 
 pub(super) fn noted(host: &Host, id: &str) -> Option<Vec<Granted>> {
     serde_json::from_slice(&host.read(note_of(NOTES, id)?).ok()??).ok()
-}
-
-pub(super) fn forget(id: &str) {
-    let _ = note_of(NOTES, id).map(fs::remove_file);
 }
 
 /// Each such container, with the source of its bind.

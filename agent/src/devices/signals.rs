@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 use super::note_of;
 
 /// Has a file for each container that has got a signal, until runc deletes the container.
-const NOTES: &str = "/run/skep-signals";
+pub(super) const NOTES: &str = "/run/skep-signals";
 
 /// `signal` is a number, as containerd gives it to runc.
 pub(super) fn note(id: &str, signal: &str) -> Option<()> {
@@ -23,10 +23,6 @@ pub(super) fn note(id: &str, signal: &str) -> Option<()> {
 /// One on each line.
 pub(super) fn noted(id: &str) -> String {
     note_of(NOTES, id).and_then(|file| fs::read_to_string(file).ok()).unwrap_or_default()
-}
-
-pub(super) fn forget(id: &str) {
-    let _ = note_of(NOTES, id).map(fs::remove_file);
 }
 
 /// Whether it is certain that none of these signals ends a container with this signal to stop.

@@ -44,8 +44,4 @@ impl Floating {
             offered: list.lines().filter_map(|line| line.parse().ok()).collect(),
         }
     }
-
-    pub(super) fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
 }

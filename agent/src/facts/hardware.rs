@@ -13,6 +13,7 @@ use super::read::mount_table;
 use crate::devices::{self, LIST};
 use crate::host::failing::{self, Failing, has_errors};
 use crate::host::{Host, text};
+use crate::is_default;
 use crate::resource::disk::OURS;
 
 /// What is plugged into a host.
@@ -112,14 +113,6 @@ impl Hardware {
             replugged: devices::stale(host).into_iter().map(|(_, path)| path).collect(),
         }
     }
-
-    pub(super) fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-}
-
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }
 
 fn is_pool(declared: &Declared) -> bool {

@@ -1,7 +1,6 @@
 //! Finds the programs that listen on a port of the host, like `ss -lntup`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 
 use serde::{Deserialize, Serialize};
 
@@ -82,11 +81,8 @@ fn owners(host: &Host, mut sockets: BTreeSet<u64>) -> BTreeMap<u64, Program> {
         if sockets.is_empty() {
             break;
         }
-        let files = fs::read_dir(host.path(format!("/proc/{pid}/fd"))).into_iter().flatten().flatten();
-        let links = files.filter_map(|file| fs::read_link(file.path()).ok());
-        let own: Vec<u64> = links.filter_map(|link| inode(link.to_str()?)).collect();
         let mut known = None;
-        for inode in own {
+        for inode in processes::open_files(host, pid).filter_map(|link| inode(link.to_str()?)) {
             if sockets.remove(&inode) {
                 owners.insert(inode, known.get_or_insert_with(|| program(host, pid)).clone());
             }
@@ -112,6 +108,7 @@ fn program(host: &Host, pid: u32) -> Program {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::symlink;
 
     use super::*;

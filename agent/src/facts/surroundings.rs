@@ -12,6 +12,7 @@ use super::inspection::network::{Route, read_ipv4, resolvers};
 use super::projects::Projects;
 use crate::backup::peers::Holding;
 use crate::host::Host;
+use crate::is_default;
 
 /// The networks and name servers that a host reaches.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,16 +23,16 @@ pub struct Surroundings {
     /// The host's name servers, and those that a resolver on the host asks in turn.
     pub name_servers: Vec<String>,
     /// The addresses that move between nodes. An audit has them here too.
-    #[serde(skip_serializing_if = "Floating::is_empty")]
+    #[serde(skip_serializing_if = "is_default")]
     pub floating: Floating,
     /// Its disks and devices. An audit has them here too.
-    #[serde(skip_serializing_if = "Hardware::is_empty")]
+    #[serde(skip_serializing_if = "is_default")]
     pub hardware: Hardware,
     /// Its Compose projects. An audit has them here too.
     #[serde(skip_serializing_if = "Projects::is_empty")]
     pub projects: Projects,
     /// The backups that it keeps for other nodes.
-    #[serde(skip_serializing_if = "Holding::is_empty")]
+    #[serde(skip_serializing_if = "is_default")]
     pub holding: Holding,
     /// Whether it has skep's firewall, and that does not run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -4,7 +4,6 @@
 //! half a package. Any other wizard waits for a person sooner or later, so skep ends it. Both are decided from Armbian's
 //! marker, lock and presets, and not from what a process seems to do.
 
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -74,8 +73,7 @@ fn is_about_to_begin(host: &Host) -> Result<bool, Fault> {
 
 /// An attempt to take the lock could turn away a wizard that starts at that moment.
 fn has_lock_open(host: &Host, pid: u32) -> bool {
-    let mut open = fs::read_dir(host.path(format!("/proc/{pid}/fd"))).into_iter().flatten().flatten();
-    open.any(|file| fs::read_link(file.path()).is_ok_and(|target| target == Path::new(LOCK)))
+    processes::open_files(host, pid).any(|file| file == Path::new(LOCK))
 }
 
 /// A script is the first argument of its interpreter.

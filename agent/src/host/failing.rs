@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::fillers::{self, Filler};
 use crate::host::mounts::{self, Row};
 use crate::host::space::Space;
-use crate::host::{Host, engine_data, text};
+use crate::host::{Host, engine_data, entries, text};
 
 /// With fewer free bytes, even settings and the state of packages do not fit.
 pub const LEAST: u64 = 16 << 20;
@@ -144,10 +144,6 @@ fn btrfs_devices(disk: &Row, host: &Host) -> Vec<PathBuf> {
     of_each
         .find(|devices| devices.iter().any(|device| device.file_name() == source.file_name()))
         .unwrap_or_default()
-}
-
-fn entries(folder: &Path) -> Vec<PathBuf> {
-    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
 /// The devices that have failed to read or write since the boot.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use skep_docker::ContainerFile;
 
-use crate::host::{Host, engine_data, http, mounts};
+use crate::host::{Host, engine_data, entries, http, mounts};
 
 /// The status waits for this. A larger folder is only counted in part.
 const EACH: Duration = Duration::from_millis(300);
@@ -65,7 +65,7 @@ fn measure(path: PathBuf, counts: &dyn Fn(&Path) -> bool, deadline: Instant) -> 
             break;
         }
         if file.is_dir() {
-            open.extend(entries(&path).filter(|path| counts(path)));
+            open.extend(entries(&path).into_iter().filter(|path| counts(path)));
         }
     }
     found
@@ -75,8 +75,4 @@ fn container_in(folder: &Path) -> Option<String> {
     let file = http::json(&fs::read(folder.join("config.v2.json")).ok()?).ok()?;
     let container = ContainerFile(&file);
     Some(container.service().unwrap_or(container.name()).to_owned())
-}
-
-fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }

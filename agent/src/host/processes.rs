@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use skep_wait::Wait;
 
-use crate::host::{Host, systemd, text};
+use crate::host::{Host, entries, systemd, text};
 
 /// The kernel's unit of time in `/proc/PID/stat`: USER_HZ is 100 on every architecture of Debian.
 const TICKS_PER_SECOND: i64 = 100;
@@ -79,8 +79,8 @@ pub(crate) fn runs(host: &Host, name: &str) -> bool {
 
 /// The IDs of all processes.
 pub(crate) fn all(host: &Host) -> impl Iterator<Item = u32> + use<> {
-    let entries = fs::read_dir(host.path("/proc")).into_iter().flatten();
-    entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
+    let folders = fs::read_dir(host.path("/proc")).into_iter().flatten();
+    folders.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
 }
 
 /// False also for a process that has ended, and whose parent has yet to notice that.
@@ -92,6 +92,11 @@ pub(crate) fn is_alive(host: &Host, pid: u32) -> bool {
 /// The processes that a process has started.
 pub(crate) fn children(host: &Host, of: u32) -> impl Iterator<Item = u32> {
     all(host).filter(move |pid| parent(&text(host, &format!("/proc/{pid}/stat"))) == Some(of))
+}
+
+/// The files, pipes and sockets that a process has open.
+pub(crate) fn open_files(host: &Host, pid: u32) -> impl Iterator<Item = PathBuf> + use<> {
+    entries(&host.path(format!("/proc/{pid}/fd"))).into_iter().filter_map(|link| fs::read_link(link).ok())
 }
 
 /// The parent in a process's `stat`: the second field after the name.
@@ -131,8 +136,7 @@ fn has_socket(host: &Host, pid: u32) -> bool {
         _ => None,
     };
     let sockets: Vec<PathBuf> = text(host, "/proc/net/unix").lines().filter_map(link).collect();
-    let mut open = fs::read_dir(host.path(format!("/proc/{pid}/fd"))).into_iter().flatten().flatten();
-    open.any(|file| fs::read_link(file.path()).is_ok_and(|target| sockets.contains(&target)))
+    open_files(host, pid).any(|file| sockets.contains(&file))
 }
 
 /// Whether systemd runs a process as the engine. It may not have its socket yet.

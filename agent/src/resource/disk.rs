@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::mount::{declared, unit_name};
+use super::mount::{declared, unit_file, unit_name};
 
 use crate::host::{Fault, Host, mounts, systemd, text};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
@@ -231,10 +231,6 @@ impl Change {
         );
         TextChange::between(unit_file(at), self.before.unit.as_deref(), Some(&text))
     }
-}
-
-fn unit_file(at: &Path) -> String {
-    format!("{}/{}", systemd::UNITS, unit_name(at))
 }
 
 /// Why the disk cannot be mounted as it is, and what to do.

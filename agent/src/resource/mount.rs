@@ -272,6 +272,11 @@ fn restore(change: &Change, made_point: bool, host: &Host) {
     }
 }
 
+/// The file of the unit for a mount point.
+pub(crate) fn unit_file(at: &Path) -> PathBuf {
+    file(&unit_name(at))
+}
+
 fn file(unit: &str) -> PathBuf {
     PathBuf::from(format!("{}/{unit}", systemd::UNITS))
 }

@@ -118,9 +118,7 @@ fn volumes(host: &Host, question: &Question) -> Result<Vec<Volume>, Fault> {
     } else {
         LocalEngine(host).volumes()?
     };
-    for (name, path) in question.shares.clone() {
-        all.push(Volume { name, kind: VolumeKind::Share, path, ..Volume::default() });
-    }
+    all.extend(question.shares.iter().map(|(name, path)| Volume::share(name, path)));
     Ok(all)
 }
 

@@ -5,12 +5,11 @@
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
-use std::thread;
 use std::time::Duration;
 
 use super::Streams;
 use crate::facts::network;
-use crate::host::{Host, platform};
+use crate::host::{Host, at_once, platform};
 
 /// The first argument of the agent.
 pub const COMMAND: &str = "overlay";
@@ -49,11 +48,7 @@ fn own_address() -> Option<IpAddr> {
 }
 
 fn silent(peers: &[IpAddr]) -> Vec<IpAddr> {
-    thread::scope(|scope| {
-        let tries: Vec<_> =
-            peers.iter().map(|peer| scope.spawn(|| (!answers(*peer)).then_some(*peer))).collect();
-        tries.into_iter().filter_map(|one| one.join().ok()?).collect()
-    })
+    at_once(peers, |peer| (!answers(*peer)).then_some(*peer)).into_iter().flatten().collect()
 }
 
 fn answers(peer: IpAddr) -> bool {

@@ -16,7 +16,7 @@ use skep_wait::Wait;
 use crate::call::Call;
 use crate::host::mounts::{self, Row};
 use crate::host::{Fault, Host, at_once, http, systemd};
-use crate::resource::mount::unit_name;
+use crate::resource::mount::{unit_file, unit_name};
 
 /// With these options, `umount` asks the server nothing. Even opening a mount point would.
 const UNASKED: &str = "-ci";
@@ -107,10 +107,6 @@ fn remove_mount_point(at: &Path) -> Result<(), Fault> {
     let wait = Wait::new("the mount point to go", STOP_LIMIT);
     while at.exists() && matches!(rmdir.try_wait(), Ok(None)) && wait.goes_on_blocking() {}
     Ok(())
-}
-
-fn unit_file(at: &Path) -> PathBuf {
-    Path::new(systemd::UNITS).join(unit_name(at))
 }
 
 /// Lets all requests to these mounts fail during `work`. Each forced unmount takes only a copy of the mount, in a namespace of its

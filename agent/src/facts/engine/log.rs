@@ -3,12 +3,13 @@
 //! The log has etcd's format: frames with an eight-byte length and a protobuf record. swarmkit encrypts the data of an
 //! entry, but not its term and index.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufReader, Read, Seek};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use crate::host::entries;
 use crate::raft::protobuf::{Field, Fields};
 use crate::raft::{ENTRY, frame_lengths};
 
@@ -31,9 +32,8 @@ const HEAD: usize = 64;
 
 /// Reads the end of the log in `folder`. None if the log does not exist or has no entries.
 pub(super) fn end(folder: &Path) -> Option<LogEnd> {
-    let names = fs::read_dir(folder).ok()?.flatten().map(|entry| entry.path());
-    let mut segments: Vec<_> =
-        names.filter(|path| path.extension().is_some_and(|end| end == "wal")).collect();
+    let mut segments = entries(folder);
+    segments.retain(|path| path.extension().is_some_and(|end| end == "wal"));
     segments.sort_unstable();
     let mut log = Log::default();
     // The engine may remove an old segment meanwhile.
@@ -115,6 +115,7 @@ impl Log {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::io::Cursor;
 
     use proptest::prelude::*;

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::read::{names_in, value};
-use crate::host::{Host, files_in, systemd, text};
+use crate::host::{Host, files_in, name_servers, systemd, text};
 use crate::resource::networkd;
 
 pub use filter::{Filter, FilterKind};
@@ -108,12 +108,6 @@ pub(in crate::facts) fn resolvers(host: &Host) -> (Option<Vec<String>>, Vec<Stri
         .map(|path| name_servers(&text(host, path)))
         .find(|servers| !servers.is_empty());
     (resolv_conf.as_deref().map(name_servers), upstream.unwrap_or_default())
-}
-
-/// The name servers of a resolv.conf(5).
-fn name_servers(text: &str) -> Vec<String> {
-    let server = |line: &str| Some(line.strip_prefix("nameserver")?.split_whitespace().next()?.to_owned());
-    text.lines().filter_map(server).collect()
 }
 
 fn flag(text: &str) -> Option<bool> {

@@ -11,23 +11,20 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 const STALE: &str = "Stale file handle";
 
-/// Whether each of the mounts [is stale](is_stale), in their order. None is not mounted, and so not stale. All mounts
-/// are checked at the same time, so many dead servers take no longer than one.
+/// Whether the server of each mount no longer knows the mounted directory, for example because its disc was replaced.
+/// Every access then fails until the directory is mounted again. A server that does not answer does not count, because
+/// it may come back with the same directory.
+///
+/// The answers are in the order of the mounts. None is not mounted, and so not stale. All mounts are checked at the same
+/// time, so many dead servers take no longer than one.
 pub(crate) fn are_stale<'m>(host: &Host, mounts: impl Iterator<Item = Option<&'m PathBuf>>) -> Vec<bool> {
-    at_once(&Vec::from_iter(mounts), |at| at.is_some_and(|at| is_stale(host, at)))
+    at_once(&Vec::from_iter(mounts), |at| at.is_some_and(|at| fails_with(host, at, &[STALE])))
 }
 
 /// Whether each of the mounts is stale, or its server no longer lets this host in. A new mount cures only the first.
 pub(crate) fn are_refused<'m>(host: &Host, mounts: impl Iterator<Item = Option<&'m PathBuf>>) -> Vec<bool> {
     let is_refused = |at: &Path| fails_with(host, at, &[STALE, "Permission denied"]);
     at_once(&Vec::from_iter(mounts), |at| at.is_some_and(|at| is_refused(at)))
-}
-
-/// Whether the server no longer knows the mounted directory, for example because its disc was replaced. Every access
-/// then fails until the directory is mounted again. A server that does not answer does not count, because it may come
-/// back with the same directory.
-fn is_stale(host: &Host, at: &Path) -> bool {
-    fails_with(host, at, &[STALE])
 }
 
 fn fails_with(host: &Host, at: &Path, errors: &[&str]) -> bool {

@@ -37,12 +37,9 @@ pub(super) fn explain(host: &Host, name: &str) -> (String, String) {
 }
 
 fn name_servers(text: &str) -> Vec<IpAddr> {
-    let server = |line: &str| {
-        let address = line.strip_prefix("nameserver")?.split_whitespace().next()?;
-        // `fe80::1%eth0`: what follows is the interface.
-        address.split('%').next()?.parse().ok()
-    };
-    text.lines().filter_map(server).collect()
+    // `fe80::1%eth0`: what follows is the interface.
+    let address = |server: &String| server.split('%').next()?.parse().ok();
+    crate::host::name_servers(text).iter().filter_map(address).collect()
 }
 
 fn cause_and_help(name: &str, asked: &[(IpAddr, DnsReply)]) -> (String, String) {

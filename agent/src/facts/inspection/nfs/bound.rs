@@ -8,8 +8,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+// The ID of a container has the form of the name of an anonymous volume.
+use skep_docker::is_anonymous as is_id;
 
-use super::docker::is_id;
 use crate::facts::read::{mount_table, names_in, value};
 use crate::host::mounts::{Row, covering};
 use crate::host::{Host, text};

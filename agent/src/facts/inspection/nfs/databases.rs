@@ -4,7 +4,6 @@
 //! Only the names of open files are read, from the links in `/proc/PID/fd`. The files themselves are never touched.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{bound, docker, is_nfs};
 use crate::facts::read::{mount_table, value};
 use crate::host::mounts::{Row, covering};
-use crate::host::{Host, text};
+use crate::host::{Host, processes, text};
 
 /// What SQLite appends to a database's name for the files beside it.
 const BESIDE: [&str; 3] = ["-wal", "-shm", "-journal"];
@@ -56,15 +55,14 @@ pub(super) fn read(host: &Host, table: &[Row], roots: &BTreeSet<PathBuf>) -> Vec
 
 /// The databases that a process has open over the network.
 fn opened(host: &Host, pid: u32, table: &[Row]) -> BTreeSet<(PathBuf, String)> {
-    let links = fs::read_dir(host.path(format!("/proc/{pid}/fd"))).into_iter().flatten().flatten();
-    let database = |link: fs::DirEntry| {
-        let path = database(fs::read_link(link.path()).ok()?.to_str()?)?;
+    let database = |open: PathBuf| {
+        let path = database(open.to_str()?)?;
         let row = covering(table, &path).filter(|row| is_far(row))?;
         let below = bound::joined(&row.root, path.strip_prefix(&row.at).ok()?);
         let source = row.info.source.trim_end_matches('/').to_owned() + below.to_str()?;
         Some((path, source))
     };
-    links.filter_map(database).collect()
+    processes::open_files(host, pid).filter_map(database).collect()
 }
 
 /// The database that an open file belongs to, by its name.
@@ -86,6 +84,7 @@ fn name(host: &Host, table: &[Row], roots: &BTreeSet<PathBuf>, pid: u32) -> Stri
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::symlink;
 
     use super::*;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_docker::{ContainerFile, VolumeFile};
+use skep_docker::{ContainerFile, VolumeFile, is_anonymous};
 
 use super::super::path::{End, follow};
 use super::is_nfs;
@@ -70,7 +70,7 @@ pub(super) fn volumes(host: &Host, table: &[Row], roots: &BTreeSet<PathBuf>) -> 
         let fstype = options.file_system().to_owned();
         let of_nfs = |text: &str| if is_nfs(&fstype) { text.to_owned() } else { String::new() };
         let (options, device) = (of_nfs(options.mount_options()), of_nfs(options.device()));
-        if !(fstype.is_empty() && is_id(&name)) {
+        if !(fstype.is_empty() && is_anonymous(&name)) {
             volumes.push(Volume { name, file, fstype, options, device });
         }
     }
@@ -156,11 +156,6 @@ pub(super) fn folders(
 /// Reads a JSON file of the engine. Null if the file is missing or is not JSON.
 pub(super) fn json(host: &Host, file: &Path) -> Value {
     serde_json::from_str(&text(host, &file.to_string_lossy())).unwrap_or_default()
-}
-
-/// Whether Docker generated this name: it has 64 hexadecimal digits.
-pub(super) fn is_id(name: &str) -> bool {
-    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 #[cfg(test)]
