@@ -34,7 +34,7 @@ const CHECKSUM: u64 = 4;
 /// The entry type that changes objects, such as nodes and tasks.
 const OF_OBJECTS: u64 = 0;
 /// The entry type that changes who is a manager.
-const OF_MEMBERS: u64 = 1;
+pub(crate) const OF_MEMBERS: u64 = 1;
 /// The algorithm of encrypted data, unless the engine is in FIPS mode.
 const SECRETBOX: u64 = 1;
 

@@ -69,7 +69,8 @@ fn ask(socket: &Path, request: &str, deadline: Instant) -> std::io::Result<Vec<u
     }
 }
 
-fn left(deadline: Instant) -> std::io::Result<Duration> {
+/// The time until a deadline. Fails with [`ErrorKind::TimedOut`] if it is over.
+pub(crate) fn left(deadline: Instant) -> std::io::Result<Duration> {
     let left = deadline.saturating_duration_since(Instant::now());
     if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left) }
 }

@@ -43,13 +43,13 @@ impl Fields<'_> {
 }
 
 /// A number of a message. 0 if it is left out.
-pub(super) fn number(message: &[u8], wanted: u64) -> u64 {
+pub(crate) fn number(message: &[u8], wanted: u64) -> u64 {
     let number =
         |(at, field)| if let (true, Field::Number(it)) = (at == wanted, field) { Some(it) } else { None };
     Fields(message).find_map(number).unwrap_or_default()
 }
 
-pub(super) fn bytes(message: &[u8], wanted: u64) -> Option<&[u8]> {
+pub(crate) fn bytes(message: &[u8], wanted: u64) -> Option<&[u8]> {
     Fields(message).find_map(|field| match field {
         (at, Field::Bytes(bytes)) if at == wanted => Some(bytes),
         _ => None,

@@ -14,7 +14,6 @@ use crate::host::space::Space;
 use crate::host::{Host, engine_data, text};
 use crate::resource::file::sha256;
 
-const USUAL_ROOT: &str = "/var/lib/docker";
 /// The storage drivers of the classic image store.
 pub const CLASSIC_DRIVERS: [&str; 5] = ["overlay2", "fuse-overlayfs", "btrfs", "zfs", "vfs"];
 const ROOT_CERTIFICATE: &str = "certificates/swarm-root-ca.crt";
@@ -55,7 +54,7 @@ pub struct SwarmFiles {
 impl SwarmFiles {
     /// The engine's data directory, or the usual one if it is not known.
     pub fn data_directory(&self) -> &Path {
-        self.root.as_deref().unwrap_or(USUAL_ROOT.as_ref())
+        self.root.as_deref().unwrap_or(engine_data::DEFAULT_DATA_ROOT.as_ref())
     }
 
     /// Reads the files. A running engine reports where its data are.
@@ -69,7 +68,7 @@ impl SwarmFiles {
             Some(running) if !running.settings.root.is_empty() => Some(running.settings.root.clone().into()),
             _ => engine_data::roots(host).and_then(|roots| roots.last().cloned()),
         };
-        let data = root.as_deref().unwrap_or(USUAL_ROOT.as_ref());
+        let data = root.as_deref().unwrap_or(engine_data::DEFAULT_DATA_ROOT.as_ref());
         let has_files = |driver| {
             std::fs::read_dir(host.path(data.join(driver))).is_ok_and(|mut all| all.next().is_some())
         };
@@ -81,16 +80,10 @@ impl SwarmFiles {
         let is_out = running.is_some_and(|running| running.swarm.state == SwarmState::Inactive);
         let left_behind =
             (own.is_none() || is_out).then(|| places.into_iter().find(|place| Some(place) != own.as_ref()));
-        let Some(state) = own.filter(|_| !is_out) else {
-            return Self {
-                root,
-                free,
-                has_classic_store,
-                has_containerd_images,
-                left_behind: left_behind.flatten(),
-                ..Self::default()
-            };
-        };
+        let left_behind = left_behind.flatten();
+        let of_any_engine =
+            Self { root, free, has_classic_store, has_containerd_images, left_behind, ..Self::default() };
+        let Some(state) = own.filter(|_| !is_out) else { return of_any_engine };
         let key = text(host, &inside(&state, "certificates/swarm-node.key"));
         let own: Value =
             serde_json::from_str(&text(host, &inside(&state, "docker-state.json"))).unwrap_or_default();
@@ -98,10 +91,6 @@ impl SwarmFiles {
         let has_joined_since =
             running.is_some_and(|running| joined_since(host, &state, running.started_unix_ms));
         Self {
-            root,
-            free,
-            has_classic_store,
-            has_containerd_images,
             trusts: host
                 .read(state.join(ROOT_CERTIFICATE))
                 .ok()
@@ -115,7 +104,7 @@ impl SwarmFiles {
             locked: is_encrypted(&key),
             managers: known_managers(&text(host, &inside(&state, "state.json"))),
             log: log::end(&host.path(state.join("raft/wal-v3-encrypted"))),
-            left_behind: left_behind.flatten(),
+            ..of_any_engine
         }
     }
 }

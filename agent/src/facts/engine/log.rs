@@ -10,8 +10,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::host::entries;
-use crate::raft::protobuf::{Field, Fields};
-use crate::raft::{ENTRY, frame_lengths};
+use crate::raft::protobuf::{bytes, number};
+use crate::raft::{ENTRY, OF_MEMBERS, frame_lengths};
 
 /// The last entry of a raft log. Terms are compared first, as in Raft.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -60,6 +60,23 @@ impl Log {
         }
     }
 
+    /// Adds a record. All fields of interest are numbers.
+    fn add(&mut self, record: &[u8]) {
+        let Some(data) = bytes(record, 3) else { return };
+        // An entry has a type, a term and an index. The third number of a state is the decided index.
+        let index = number(data, 3);
+        match number(record, 1) {
+            STATE => self.decided = index,
+            ENTRY if index > 0 => {
+                self.last = Some(LogEnd { term: number(data, 2), index, members: 0 });
+                if number(data, 1) == OF_MEMBERS {
+                    self.members.push(index);
+                }
+            }
+            _ => {}
+        }
+    }
+
     fn end(self) -> Option<LogEnd> {
         let members = self.members.into_iter().rfind(|index| *index <= self.decided);
         self.last.map(|last| LogEnd { members: members.unwrap_or_default(), ..last })
@@ -80,37 +97,6 @@ fn next_record(segment: &mut (impl Read + Seek)) -> io::Result<Option<Vec<u8>>> 
     let rest = i64::try_from(length - head as u64 + padding).map_err(|_| io::ErrorKind::InvalidData)?;
     segment.seek_relative(rest)?;
     Ok(Some(record))
-}
-
-impl Log {
-    /// Adds a record. All fields of interest are numbers.
-    fn add(&mut self, record: &[u8]) {
-        let mut kind = 0;
-        for (number, field) in Fields(record) {
-            match (number, field) {
-                (1, Field::Number(value)) => kind = value,
-                (3, Field::Bytes(data)) if kind == ENTRY || kind == STATE => {
-                    let mut numbers = [0; 4];
-                    for (number, field) in Fields(data) {
-                        if let (1..=3, Field::Number(value)) = (number, field) {
-                            numbers[number as usize] = value;
-                        }
-                    }
-                    // An entry has a type, a term and an index. The third number of a state is the decided index.
-                    let [_, of_members, term, index] = numbers;
-                    if kind == STATE {
-                        self.decided = index;
-                    } else if index > 0 {
-                        self.last = Some(LogEnd { term, index, members: 0 });
-                        if of_members == 1 {
-                            self.members.push(index);
-                        }
-                    }
-                }
-                _ => {}
-            }
-        }
-    }
 }
 
 #[cfg(test)]

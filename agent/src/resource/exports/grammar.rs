@@ -228,16 +228,17 @@ fn is_space(byte: u8) -> bool {
 
 /// Turns an octal escape at the end of the word into its byte.
 fn fold_octal(word: &mut Vec<u8>) {
-    let Some(start) = word.len().checked_sub(4) else { return };
-    let [b'\\', digits @ ..] = &word[start..] else { return };
-    if !digits.iter().all(|digit| (b'0'..=b'7').contains(digit)) {
-        return;
-    }
-    let value = digits.iter().fold(0u32, |value, digit| value * 8 + u32::from(digit - b'0'));
-    if let Ok(byte) = u8::try_from(value) {
-        word.truncate(start);
+    if let Some(byte) = word.last_chunk().and_then(octal_escape) {
+        word.truncate(word.len() - 4);
         word.push(byte);
     }
+}
+
+/// The byte that an escape such as `\040` stands for. None if these bytes are not one.
+fn octal_escape(bytes: &[u8; 4]) -> Option<u8> {
+    let [b'\\', digits @ ..] = bytes else { return None };
+    let is_byte = matches!(digits, [b'0'..=b'3', b'0'..=b'7', b'0'..=b'7']);
+    is_byte.then(|| digits.iter().fold(0, |value, digit| value * 8 + (digit - b'0')))
 }
 
 impl ExportEntry {
@@ -251,15 +252,11 @@ impl ExportEntry {
         };
         self.path.is_absolute()
             && !path.contains('\0')
-            && !has_octal_escape(path.as_bytes())
+            && path.as_bytes().array_windows().all(|bytes| octal_escape(bytes).is_none())
             && plain(&self.client, "()#\"\\")
             && !self.client.starts_with('-')
             && self.options.iter().all(|option| plain(option, "()#\"\\,"))
     }
-}
-
-fn has_octal_escape(bytes: &[u8]) -> bool {
-    bytes.windows(4).any(|window| matches!(window, [b'\\', b'0'..=b'3', b'0'..=b'7', b'0'..=b'7']))
 }
 
 /// Writes the entry as a line of exports(5), without its line end. If the entry [is writable](Self::is_writable),

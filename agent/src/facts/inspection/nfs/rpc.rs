@@ -14,6 +14,7 @@ use nix::net::if_::if_nametoindex;
 use serde::{Deserialize, Serialize};
 
 use crate::host::Host;
+use crate::host::http::left;
 use crate::host::mounts::MountInfo;
 use crate::host::system_error::in_words;
 
@@ -159,12 +160,11 @@ fn ask(host: &Host, server: &Server, limit: Duration) -> Answer {
     };
     let mut answer = Answer::Unresolved("the host found none".to_owned());
     for address in addresses {
-        answer = match left(until).map(|left| TcpStream::connect_timeout(&address, left)) {
-            Some(Ok(stream)) => return versions(&stream, until),
-            Some(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Answer::Refused,
-            Some(Err(error)) if is_timeout(&error) => late(limit),
-            Some(Err(error)) => Answer::Unreachable(in_words(&error)),
-            None => late(limit),
+        answer = match left(until).and_then(|left| TcpStream::connect_timeout(&address, left)) {
+            Ok(stream) => return versions(&stream, until),
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => Answer::Refused,
+            Err(error) if is_timeout(&error) => late(limit),
+            Err(error) => Answer::Unreachable(in_words(&error)),
         };
     }
     answer
@@ -234,11 +234,11 @@ fn null(mut stream: &TcpStream, version: u32, until: Instant) -> Result<Reply, A
         ErrorKind::UnexpectedEof => Answer::Garbled("it closed the connection".to_owned()),
         _ => Answer::Garbled(in_words(&error)),
     };
-    stream.set_write_timeout(left(until)).map_err(failed)?;
+    stream.set_write_timeout(left(until).ok()).map_err(failed)?;
     stream.write_all(&call(id, version)).map_err(failed)?;
     let mut reply = Vec::new();
     loop {
-        let head = u32::from_be_bytes(exactly(stream, until)?.map_err(failed)?);
+        let head = u32::from_be_bytes(exactly(stream, until).map_err(failed)?);
         let length = (head & !LAST) as usize;
         if reply.len() + length > MAX_ANSWER {
             return Err(Answer::Garbled(format!(
@@ -247,7 +247,7 @@ fn null(mut stream: &TcpStream, version: u32, until: Instant) -> Result<Reply, A
             )));
         }
         for _ in 0..length {
-            let [byte] = exactly(stream, until)?.map_err(failed)?;
+            let [byte] = exactly(stream, until).map_err(failed)?;
             reply.push(byte);
         }
         if head & LAST != 0 {
@@ -257,19 +257,11 @@ fn null(mut stream: &TcpStream, version: u32, until: Instant) -> Result<Reply, A
     parse(&reply, id).map_err(|cause| Answer::Garbled(cause.to_owned()))
 }
 
-/// Reads `N` bytes. The outer error means that the time is over.
-fn exactly<const N: usize>(
-    mut stream: &TcpStream,
-    until: Instant,
-) -> Result<std::io::Result<[u8; N]>, Answer> {
-    let left = left(until).ok_or(Answer::Silent)?;
+fn exactly<const N: usize>(mut stream: &TcpStream, until: Instant) -> std::io::Result<[u8; N]> {
     let mut bytes = [0; N];
-    let read = stream.set_read_timeout(Some(left)).and_then(|()| stream.read_exact(&mut bytes));
-    Ok(read.map(|()| bytes))
-}
-
-fn left(until: Instant) -> Option<Duration> {
-    Some(until.saturating_duration_since(Instant::now())).filter(|left| !left.is_zero())
+    stream.set_read_timeout(Some(left(until)?))?;
+    stream.read_exact(&mut bytes)?;
+    Ok(bytes)
 }
 
 fn is_timeout(error: &std::io::Error) -> bool {
