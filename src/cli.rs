@@ -24,7 +24,9 @@ mod stack;
 mod status;
 mod swarm;
 mod templates;
+mod undo;
 mod up;
+mod upgrade;
 mod volume;
 
 use std::ffi::OsString;
@@ -39,11 +41,10 @@ use help::Detail;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use skep_exec::fleet::locks_released;
 use skep_exec::fleet::this_computer::IS_LINUX;
-use skep_plan::plan::upgrade::Scope;
 use skep_view::report::Printer;
 use skep_wait::stop::{Stop, Stopped};
 
-use crate::run::commands::{power, undo, upgrade};
+use crate::run::commands::power;
 use crate::run::console::{hidden_input, log};
 use crate::run::driver::Goal;
 use crate::run::exit;
@@ -140,12 +141,12 @@ async fn run(arguments: Arguments) -> Result<u8, Failure> {
         Command::Audit(command) => audit::run(&common, &command).await,
         Command::Status(command) => status::run(&common, &command).await,
         Command::Swarm(command) => swarm::run(&common, command).await,
-        Command::Upgrade { what, plan } => upgrade::run(&common, what.unwrap_or(Scope::All), plan).await,
+        Command::Upgrade(command) => upgrade::run(&common, command).await,
         Command::Shutdown => power::shut_down(&common).await,
         Command::Start => power::start(&common).await,
         Command::Scan(command) => scan::run(&common, &command).await,
         Command::Runs(command) => runs::run(&common, &command),
-        Command::Undo { run, plan } => undo::undo(&common, &run, plan).await,
+        Command::Undo(command) => undo::run(&common, &command).await,
         Command::Inventory(command) => inventory::run(&common, command),
         Command::Node(command) => node::run(&common, command).await,
         Command::Ssh(command) => ssh::run(&common, &command).await,

@@ -3,12 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
-use clap_complete::{ArgValueCandidates, Shell};
-use skep_plan::plan::upgrade;
+use clap_complete::Shell;
 
 use super::{
-    audit, bundle, complete, image, init, inventory, lab, node, outdated, runs, scan, serve, ssh, stack,
-    status, swarm, templates, up, volume,
+    audit, bundle, image, init, inventory, lab, node, outdated, runs, scan, serve, ssh, stack, status, swarm,
+    templates, undo, up, upgrade, volume,
 };
 use crate::run::exit;
 use crate::run::options::Common;
@@ -77,13 +76,7 @@ pub(super) enum Command {
     #[command(
         after_help = "Examples:\n  skep upgrade --plan   show what would be upgraded, and which services move\n  skep upgrade engine   only Docker\n  skep upgrade system   everything else, with reboots for new kernels"
     )]
-    Upgrade {
-        /// Which packages [default: all]
-        what: Option<upgrade::Scope>,
-        /// Only show the plan
-        #[arg(long)]
-        plan: bool,
-    },
+    Upgrade(upgrade::Upgrade),
     /// Stop all services, then switch all nodes off: workers, managers, then file servers
     Shutdown,
     /// Start the services again after `shutdown`, once the nodes have booted
@@ -125,14 +118,7 @@ pub(super) enum Command {
     #[command(
         after_help = "Examples:\n  skep undo last --plan   show what would be undone\n  skep undo last          the newest run that changed something\n  skep undo 1204 --yes    the run with 1204 in its ID; `skep runs` lists them"
     )]
-    Undo {
-        /// The run's ID, any unique part of it, or `last` for the newest run that changed something
-        #[arg(add = ArgValueCandidates::new(complete::runs))]
-        run: String,
-        /// Only show what would be undone
-        #[arg(long)]
-        plan: bool,
-    },
+    Undo(undo::Undo),
     /// Run throwaway nodes on this computer
     #[command(subcommand)]
     Lab(lab::Arguments),

@@ -29,7 +29,7 @@ impl Command {
     fn scope(&self) -> Scope {
         use Command::*;
         match self {
-            Up(_) | Upgrade { .. } | Undo { .. } | Audit(_) => Scope::Limited,
+            Up(_) | Upgrade(_) | Undo(_) | Audit(_) => Scope::Limited,
             Shutdown | Start => Scope::AllNodes,
             Node(command) => command.scope(),
             Swarm(command) => command.scope(),
