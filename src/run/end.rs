@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use skep_agent::host::Fault;
+use skep_base::duration::millis;
 use skep_base::words::typed_word;
 use skep_event::{Command, Event, NodeSummary, Outcome, Summary};
-use skep_exec::apply::{Accounts, millis};
+use skep_exec::apply::Accounts;
 use skep_exec::download::Mode;
 use skep_inventory::model::NodeName;
 use skep_inventory::nearest;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use skep_base::duration::millis;
 use skep_docker::SwarmSnapshot;
 use skep_event::{Command, Event, Summary};
 use skep_exec::apply::stack::Manager;
@@ -306,8 +307,7 @@ impl<'a> Workflow<'a> {
     pub(crate) fn end_on_swarm(self, exit_code: u8, next: Option<String>) -> u8 {
         self.run.print_unread();
         let next = next.iter().map(|command| self.run.on_this_inventory(command)).collect();
-        let summary =
-            Summary { exit_code, ms: apply::millis(self.run.begun.elapsed()), nodes: Vec::new(), next };
+        let summary = Summary { exit_code, ms: millis(self.run.begun.elapsed()), nodes: Vec::new(), next };
         (self.run.sink)(Event::Finished { summary });
         exit_code
     }

@@ -30,23 +30,20 @@ pub(super) fn files_outside(
     path: &Path,
     left_out: &[PathBuf],
 ) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
-    walk(path, left_out).flatten().filter(|(_, file)| file.is_file())
-}
-
-/// A path and all that is below it, without these relative paths and without what restores have set aside.
-fn walk(path: &Path, left_out: &[PathBuf]) -> impl Iterator<Item = io::Result<(PathBuf, Metadata)>> + use<> {
     let mut open = Vec::from_iter(path.canonicalize());
     let left_out: Vec<_> =
         open.iter().flat_map(|real| left_out.iter().map(|inner| real.join(inner))).collect();
     std::iter::from_fn(move || {
-        let path = open.pop()?;
-        let found = path.symlink_metadata();
-        if found.as_ref().is_ok_and(Metadata::is_dir) {
-            open.extend(
-                entries(&path).into_iter().filter(|one| !is_set_aside(one) && !left_out.contains(one)),
-            );
+        loop {
+            let path = open.pop()?;
+            match path.symlink_metadata() {
+                Ok(file) if file.is_file() => return Some((path, file)),
+                Ok(file) if file.is_dir() => open.extend(
+                    entries(&path).into_iter().filter(|one| !is_set_aside(one) && !left_out.contains(one)),
+                ),
+                _ => {}
+            }
         }
-        Some(found.map(|file| (path, file)))
     })
 }
 
@@ -77,7 +74,20 @@ pub(super) fn has_changed_since(path: &Path, time: u64) -> bool {
 /// Whether that holds for a folder or for anything in it, outside of these relative paths.
 pub(super) fn has_changes_since(folder: &Path, left_out: &[PathBuf], time: u64) -> bool {
     let Ok(real) = folder.canonicalize() else { return true };
-    !walk(&real, left_out).all(|found| found.is_ok_and(|(_, file)| file.ctime().unsigned_abs() < time))
+    let left_out: Vec<_> = left_out.iter().map(|inner| real.join(inner)).collect();
+    let mut open = vec![real];
+    while let Some(path) = open.pop() {
+        let Ok(file) = path.symlink_metadata() else { return true };
+        if file.ctime().unsigned_abs() >= time {
+            return true;
+        }
+        if file.is_dir() {
+            open.extend(
+                entries(&path).into_iter().filter(|one| !is_set_aside(one) && !left_out.contains(one)),
+            );
+        }
+    }
+    false
 }
 
 /// Makes a folder and those above it, so that containers can enter them. Jobs have the mask 077.

@@ -1,4 +1,4 @@
-//! Reads the durations of inventories and options.
+//! The durations of inventories, options and events.
 
 use std::time::Duration;
 
@@ -11,6 +11,11 @@ pub fn read(text: &str) -> Option<Duration> {
         return Some(Duration::from_secs(seconds));
     }
     text.parse::<Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok()
+}
+
+/// A duration in whole milliseconds, as events have it.
+pub fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

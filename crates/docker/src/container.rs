@@ -23,8 +23,15 @@ states! {
 }
 
 /// An item of `/containers/json`.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Container(Value);
+
+/// Shows only the name, because the command may have a secret.
+impl std::fmt::Debug for Container {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name())
+    }
+}
 
 impl From<&Value> for Container {
     fn from(json: &Value) -> Self {

@@ -51,6 +51,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use skep_agent::host::{Fault, locked};
 use skep_agent::resource::{Change, Progress, Receipt};
+use skep_base::duration::millis;
 use skep_docker::SwarmSnapshot;
 use skep_event::{Event, Sink};
 use skep_gate::{Allowed, Difference, HandOver, Promises, Verdict};
@@ -356,9 +357,4 @@ impl Executor<'_> {
     fn account<T>(&self, node: &NodeName, with: impl FnOnce(&mut Account) -> T) -> T {
         with(locked(&self.accounts).entry(node.clone()).or_default())
     }
-}
-
-/// A duration in whole milliseconds.
-pub fn millis(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

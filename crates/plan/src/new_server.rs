@@ -113,7 +113,7 @@ fn folder(host: &Host, share: &Share) -> Option<PathBuf> {
 }
 
 /// Whether any exports file of a host has this folder.
-pub(crate) fn is_written(observed: &exports::Observed, path: &Path) -> bool {
+fn is_written(observed: &exports::Observed, path: &Path) -> bool {
     writes(observed, path) || observed.other.iter().any(|other| other.entry.path == path)
 }
 

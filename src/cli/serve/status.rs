@@ -78,7 +78,14 @@ pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failu
         let ledger = ledger.unwrap_or_default();
         let (differences, Ledger { commit, images, paused, .. }) = (ledger.differences(&swarm), &ledger);
         let head = head.and_then(Result::ok).filter(|(code, _)| *code == exit::OK).map(|(_, id)| id);
-        printer.json_line(json!({ "nodes": instances, "commit": commit, "images": images, "paused": paused, "differences": differences, "head": head }));
+        printer.json_line(json!({
+            "nodes": instances,
+            "commit": commit,
+            "images": images,
+            "paused": paused,
+            "differences": differences,
+            "head": head,
+        }));
     } else {
         printer.result(&text(&lines, printer.stdout()));
     }

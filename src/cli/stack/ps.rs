@@ -95,7 +95,17 @@ fn print_tasks(mut tasks: Vec<&Task>, observed: &SwarmSnapshot, printer: &Printe
         let image = &without_digest(task.template().image());
         let since = task.since_text();
         let desired = task.desired_state();
-        let line = json!({ "task": name_of(task), "id": task.id(), "node": hostname_of(task), "node_name": node_of(task), "state": state.as_str(), "desired": desired.as_str(), "since": since, "image": image, "error": error });
+        let line = json!({
+            "task": name_of(task),
+            "id": task.id(),
+            "node": hostname_of(task),
+            "node_name": node_of(task),
+            "state": state.as_str(),
+            "desired": desired.as_str(),
+            "since": since,
+            "image": image,
+            "error": error,
+        });
         printer.json_line(line);
         let tone = match (state, desired) {
             _ if is_lost => Tone::Bad,

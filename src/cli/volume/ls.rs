@@ -300,7 +300,17 @@ async fn backups(
         let lacking = backups.lacking(listed);
         let is_outranked = listed.generation < newest_generation;
         let (Listed { id, time, image, .. }, (bytes, files)) = (listed, listed.contents.unzip());
-        printer.json_line(json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk, "generation": listed.generation, "lacks": lacking}));
+        printer.json_line(json!({
+            "node": node,
+            "id": id,
+            "time": time.timestamp(),
+            "image": image,
+            "bytes": bytes,
+            "files": files,
+            "has_shrunk": has_shrunk,
+            "generation": listed.generation,
+            "lacks": lacking,
+        }));
         let image = image.as_deref().unwrap_or_default();
         let has_moved = images_of_tags.get(&without_digest(image)).is_some_and(|images| images.len() > 1);
         let image = if has_moved { Image::read(image).short() } else { without_digest(image) };

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use skep_agent::host::Fault;
+use skep_base::duration::millis;
 use skep_base::words::{list, size};
 use skep_docker::engine_architecture;
 use skep_engine::{Api, SOCKET};
 use skep_event::Event;
-use skep_exec::apply::millis;
 use skep_exec::download::{Delivery, limited};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, stream};
+use skep_base::duration::millis;
 use skep_base::words::{list, typed_word};
 use skep_docker::{Container, Spec, SwarmSnapshot, of_stack};
 use skep_engine::{Api, Error};
 use skep_event::{Command, Event};
-use skep_exec::apply::millis;
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
 use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask, replaced_by_other_stack};

@@ -5,9 +5,10 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
+use skep_base::duration::millis;
 use skep_base::words::list;
 use skep_event::Event;
-use skep_exec::apply::{Account, Accounts, any_failed, millis};
+use skep_exec::apply::{Account, Accounts, any_failed};
 use skep_exec::fleet;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;

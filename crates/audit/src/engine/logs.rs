@@ -26,7 +26,11 @@ fn of_services(case: &CheckInput<'_>) -> Vec<Finding> {
     let has_other_driver = |subject: InspectedHost<'_>| {
         subject.host.engine().is_some_and(|it| it.settings.log_driver != "json-file")
     };
-    let swarm = case.swarm().filter(|_| case.subjects().any(has_other_driver)).unwrap_or_default();
+    let swarm = if case.subjects().any(has_other_driver) {
+        case.swarm().unwrap_or_default()
+    } else {
+        Default::default()
+    };
     let warning = |name: &str| {
         Finding::warning(format!("the log of {name} grows forever: its json-file has no max-size"))
             .seen(format!("docker service inspect {name}"), "LogDriver json-file")

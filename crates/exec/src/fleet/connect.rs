@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use futures_util::{FutureExt, StreamExt, stream};
 use secrecy::SecretString;
 use skep_agent::host::Fault;
+use skep_base::duration::millis;
 use skep_event::{Event, Sink};
 use skep_inventory::model::{FirstLogin, Login, Node, NodeName};
 use skep_plan::cluster::open_hosts::PasswordLogin;
@@ -40,7 +41,6 @@ use super::reconnect::{LogIn, Refusal};
 use super::remote::Remote;
 use super::secrets::Secrets;
 use super::session::{HostSession, Privilege};
-use crate::apply::millis;
 
 /// How long the SSH server of a host may take to restart during the first boot.
 const RESTART: Duration = Duration::from_secs(10);

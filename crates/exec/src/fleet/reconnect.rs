@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use skep_agent::host::{Fault, locked};
 use skep_agent::wire::{Answer, Body, Claim, LockOwner};
+use skep_base::duration::millis;
 use skep_event::{Event, Sink};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -16,7 +17,6 @@ use super::link::Link;
 use super::remote::Remote;
 use super::run_lock::{busy, superseded};
 use super::session::HostSession;
-use crate::apply::millis;
 
 /// Pauses between tries. The first is short, since most interruptions are. Later ones double up to the longest.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);

@@ -11,7 +11,6 @@ use skep_inventory::model::{Inventory, NodeName, Share};
 use skep_inventory::sharing;
 
 use crate::cluster::{ClusterView, Finding, Host, NextCommand, Severity};
-use crate::new_server::is_written;
 
 /// A share that a node serves or mounts, also as a volume.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -58,6 +57,11 @@ impl States {
 
     fn add_served(&mut self, inventory: &Inventory, node: &NodeName, host: &Host) {
         let Some((unit, exports)) = host.unit("nfs-server.service").zip(host.exports()) else { return };
+        let written =
+            skep_agent::resource::exports::parse(exports.text.as_deref().unwrap_or_default()).entries;
+        let entries =
+            written.iter().map(|(_, entry)| entry).chain(exports.other.iter().map(|other| &other.entry));
+        let paths = BTreeSet::from_iter(entries.map(|entry| &entry.path));
         for share in sharing::served(inventory, node) {
             let state = self.of(&source(inventory, share));
             state.is_own = true;
@@ -68,7 +72,7 @@ impl States {
                     .any(|entry| entry.path == share.path && same_client(&entry.client, client))
             };
             let is_in_force = share.clients.iter().all(is_served);
-            state.is_stopped = !unit.runs() || !is_written(exports, &share.path) || !is_in_force;
+            state.is_stopped = !unit.runs() || !paths.contains(&share.path) || !is_in_force;
         }
     }
 

@@ -13,7 +13,6 @@ use skep_agent::facts::{Engine, Facts, Interface};
 use skep_inventory::model::{Node, NodeName};
 
 use crate::cluster::{Finding, data_path, join};
-use crate::rules::{grouped, joined_or};
 
 /// Name prefixes of interfaces that belong to containers and virtual machines.
 const CONTAINER: &[&str] = &[
@@ -76,7 +75,10 @@ pub fn current(node: &Node, facts: &Facts) -> Result<Address, Finding> {
 
 /// Returns a refusal for each address that several nodes would advertise. Clones and hosts behind one NAT do this.
 pub fn duplicates(addresses: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
-    let nodes_of = grouped(addresses.iter().map(|(name, address)| (address.addr(), name.clone())));
+    let mut nodes_of: BTreeMap<IpAddr, Vec<NodeName>> = BTreeMap::new();
+    for (name, address) in addresses {
+        nodes_of.entry(address.addr()).or_default().push(name.clone());
+    }
     let finding = |(ip, nodes): (IpAddr, Vec<NodeName>)| {
         let help = format!(
             "if they are one host, remove all but one from the inventory; else give each its own `advertise:`, other than {ip}"
@@ -187,8 +189,9 @@ fn share_network(a: &Address, b: &Address) -> bool {
 }
 
 fn list(interfaces: &[Interface]) -> String {
-    let each = addresses(interfaces).map(|(name, address)| format!("{} ({name})", address.addr()));
-    joined_or(each, "no address")
+    let list: Vec<String> =
+        addresses(interfaces).map(|(name, address)| format!("{} ({name})", address.addr())).collect();
+    if list.is_empty() { "no address".to_owned() } else { list.join(", ") }
 }
 
 #[cfg(test)]

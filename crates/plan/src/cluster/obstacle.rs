@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 use skep_inventory::model::NodeName;
 
 use crate::cluster::join;
-use crate::rules::grouped;
 
 /// Why skep cannot read a host. A host that does not answer has no obstacle; only such a host may be switched off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -71,7 +70,10 @@ impl Obstacle {
 
 /// Says why skep has not read `nodes`. `silent` follows the names of those that do not answer.
 pub fn why_unread(nodes: &[NodeName], obstacles: &Obstacles, silent: &str) -> String {
-    let alike = grouped(nodes.iter().map(|node| (obstacles.get(node).copied(), node.clone())));
+    let mut alike: BTreeMap<Option<Obstacle>, Vec<NodeName>> = BTreeMap::new();
+    for node in nodes {
+        alike.entry(obstacles.get(node).copied()).or_default().push(node.clone());
+    }
     let sentences = alike.iter().map(|(obstacle, nodes)| match obstacle {
         Some(obstacle) => obstacle.sentence(&join(nodes)),
         None => format!("{} {silent}", join(nodes)),

@@ -1,5 +1,7 @@
 //! Finds nodes that share an ID or a name that must be unique.
 
+use std::collections::BTreeMap;
+
 use skep_agent::facts::{self, SwarmNode};
 use skep_base::words::list;
 use skep_docker::NODE_LABEL;
@@ -7,7 +9,6 @@ use skep_inventory::model::{Node, NodeName};
 
 use crate::cluster::open_hosts::{self, FIRST_LOGIN};
 use crate::cluster::{ClusterView, Finding, Host};
-use crate::rules::grouped;
 
 /// An ID or a name that must be unique for each node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,9 +92,13 @@ impl Identity {
 
     /// The groups of nodes that share a value.
     pub fn twins(self, view: &ClusterView<'_>) -> Vec<Duplicates> {
-        let groups =
-            grouped(view.hosts.iter().filter_map(|(node, host)| Some((self.of(host)?, node.clone()))));
-        let twins = groups.into_iter().filter(|(value, nodes)| !value.is_empty() && nodes.len() > 1);
+        let mut groups: BTreeMap<String, Vec<NodeName>> = BTreeMap::new();
+        for (node, host) in view.hosts {
+            if let Some(value) = self.of(host).filter(|value| !value.is_empty()) {
+                groups.entry(value).or_default().push(node.clone());
+            }
+        }
+        let twins = groups.into_iter().filter(|(_, nodes)| nodes.len() > 1);
         twins.map(|(value, nodes)| Duplicates { help: self.help(&nodes), value, nodes }).collect()
     }
 

@@ -15,7 +15,7 @@ use super::message::Queue;
 
 const VERSION: u32 = 1;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct State {
     version: u32,
     pub(super) decider: Decider,
@@ -35,11 +35,19 @@ pub(super) struct Outbox {
     pub(super) not_before: Option<i64>,
 }
 
-impl State {
-    fn new() -> Self {
-        Self { version: VERSION, ..Self::default() }
+impl Default for State {
+    fn default() -> Self {
+        Self {
+            version: VERSION,
+            decider: Decider::default(),
+            targets: Vec::new(),
+            outboxes: BTreeMap::new(),
+            last_message: None,
+        }
     }
+}
 
+impl State {
     /// If all targets are new, as after the correction of an address, they must get the open problems again.
     pub(super) fn use_targets(&mut self, targets: &[Target]) {
         let names: Vec<_> = targets.iter().map(outbox_name).collect();
@@ -88,12 +96,12 @@ impl StateFile {
         })?;
         let stored = match fs::read(path) {
             Ok(json) => serde_json::from_slice(&json).ok().filter(|state: &State| state.version == VERSION),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Some(State::new()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Some(State::default()),
             Err(error) => return Err(error),
         };
         let set_aside = stored.is_none().then(|| beside(".damaged"));
         set_aside.iter().try_for_each(|aside| fs::rename(path, aside))?;
-        Ok(Self { path: path.to_owned(), set_aside, stored: stored.unwrap_or_else(State::new), _lock: lock })
+        Ok(Self { path: path.to_owned(), set_aside, stored: stored.unwrap_or_default(), _lock: lock })
     }
 
     /// Writes only what has changed, because memory cards wear out.

@@ -7,7 +7,7 @@ use skep_plan::rules::grouped;
 
 use super::errors::{Level, commands, findings, with_nodes};
 use super::surface::{Surface, Tone};
-use super::text::{clean, grouped_in_order};
+use super::text::clean;
 use crate::wrap::wrapped;
 
 /// How many different helps one warning shows.
@@ -90,7 +90,13 @@ fn as_list(same: &[Finding], surface: &Surface) -> Finding {
 }
 
 fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
-    grouped_in_order(items.map(|item| (item, ()))).into_iter().map(|(item, _)| item).collect()
+    let mut distinct = Vec::new();
+    for item in items {
+        if !distinct.contains(&item) {
+            distinct.push(item);
+        }
+    }
+    distinct
 }
 
 #[cfg(test)]

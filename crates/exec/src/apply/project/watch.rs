@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use skep_agent::host::Fault;
+use skep_base::duration::millis;
 use skep_base::words::shell_word;
 use skep_docker::{Activity, Container, ContainerFile, ContainerState};
 use skep_event::Event;
@@ -15,7 +16,6 @@ use skep_wait::Wait;
 
 use super::Compose;
 use super::{ProjectExecutor, masked};
-use crate::apply::millis;
 use crate::apply::permissions;
 
 /// A start of services, by their keys.

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use skep_base::duration::millis;
 use skep_docker::{Service, SwarmSnapshot, of_stack};
 use skep_engine::{Error, query};
 use skep_event::{Event, Sink};
@@ -48,7 +49,7 @@ pub(super) async fn services(
     }
     manager.await_no_tasks(&services).await?;
     for service in services {
-        let ms = crate::apply::millis(begun.elapsed());
+        let ms = millis(begun.elapsed());
         sink(Event::ServiceDone { service: service.name().to_owned(), how: "removed".to_owned(), ms });
     }
     Ok(())

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use secrecy::{ExposeSecret, SecretString};
 use skep_agent::resource::Progress;
+use skep_base::duration::millis;
 use skep_docker::{Service, SwarmSnapshot};
 use skep_event::{Event, Sink};
 use skep_stack::compare::RESUMED;
@@ -18,7 +19,6 @@ use tokio::time::sleep;
 
 use super::Manager;
 use super::logs::secret_values;
-use crate::apply::millis;
 use skep_wait::stop::Stop;
 
 /// How a command waits for services.

@@ -9,11 +9,14 @@ mod matrix;
 mod network;
 mod parts;
 
+use comb::Honeycomb;
+use matrix::Matrix;
 use minijinja::value::Serde;
 use network::PortTables;
+use parts::PageFinding;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 use skep_agent::host::Fault;
 use skep_agent::mask::masked;
 use skep_audit::{AuditedNode, Changes, Check, Report};
@@ -38,6 +41,35 @@ const SMALL_COLUMNS: [usize; 2] = [16, 5];
 /// With more nodes than this, the tiles are small.
 const LARGE_TILES: usize = 28;
 
+/// The data for the template.
+#[derive(Serialize)]
+struct Page<'a> {
+    cluster: &'a str,
+    when: String,
+    at: &'a str,
+    skep: &'a str,
+    style: &'static str,
+    style_hash: String,
+    script: &'static str,
+    script_hash: String,
+    headline: String,
+    counts: Vec<Count>,
+    combs: Vec<Honeycomb>,
+    nodes: Vec<PageNode<'a>>,
+    groups: Vec<SeverityGroup>,
+    changes: Option<PageChanges>,
+    matrix: Matrix,
+    network: Option<PortTables>,
+}
+
+/// A number in the header of the page, such as `2 errors`.
+#[derive(Serialize)]
+struct Count {
+    sign: Sign,
+    number: usize,
+    word: &'static str,
+}
+
 /// A node and what is known about it.
 #[derive(Serialize)]
 struct PageNode<'a> {
@@ -50,29 +82,52 @@ struct PageNode<'a> {
     help: Vec<Span>,
 }
 
+/// The findings of one severity.
+#[derive(Serialize)]
+struct SeverityGroup {
+    sign: Sign,
+    title: &'static str,
+    findings: Vec<PageFinding>,
+}
+
+#[derive(Serialize)]
+struct PageChanges {
+    since: String,
+    rows: Vec<PageChange>,
+}
+
+#[derive(Serialize)]
+struct PageChange {
+    tone: &'static str,
+    what: String,
+    nodes: String,
+    message: Vec<Span>,
+    check: String,
+}
+
 /// Renders the page. A check that is not in `checks` is shown by its ID only, without title and explanation.
 pub fn page(report: &Report, since: Option<&Changes>, checks: &[&Check]) -> String {
     let report: Report = cleaned(report);
     let since = since.map(cleaned::<Changes>);
     let found = merged(&report.verdicts);
-    let page = json!({
-        "cluster": report.cluster,
-        "when": changes::when(&report.at),
-        "at": report.at,
-        "skep": report.skep,
-        "style": STYLE,
-        "style_hash": hash(STYLE),
-        "script": SCRIPT,
-        "script_hash": hash(SCRIPT),
-        "headline": headline(&report),
-        "counts": tally(&report),
-        "combs": combs(&report),
-        "nodes": Vec::from_iter((0..report.nodes.len()).map(|key| node(&report, key))),
-        "groups": groups(&report, &found, checks),
-        "changes": since.as_ref().map(page_changes),
-        "matrix": matrix::matrix(&report, &found, checks),
-        "network": report.reach.as_ref().map(|reach| PortTables::of(&report, reach, &found)),
-    });
+    let page = Page {
+        cluster: &report.cluster,
+        when: changes::when(&report.at),
+        at: &report.at,
+        skep: &report.skep,
+        style: STYLE,
+        style_hash: hash(STYLE),
+        script: SCRIPT,
+        script_hash: hash(SCRIPT),
+        headline: headline(&report),
+        counts: tally(&report),
+        combs: combs(&report),
+        nodes: (0..report.nodes.len()).map(|key| node(&report, key)).collect(),
+        groups: groups(&report, &found, checks),
+        changes: since.as_ref().map(page_changes),
+        matrix: Matrix::of(&report, &found, checks),
+        network: report.reach.as_ref().map(|reach| PortTables::of(&report, reach, &found)),
+    };
     let rendered = environment().render_str(TEMPLATE, Serde(page));
     rendered.expect("the template is a constant, and a test renders all of it")
 }
@@ -99,29 +154,29 @@ fn headline(report: &Report) -> String {
     format!("{what} {seen} of {} {verb}.", count(report.nodes.len(), "node"))
 }
 
-/// The numbers in the header of the page, such as `2 errors`.
-fn tally(report: &Report) -> Vec<Value> {
+fn tally(report: &Report) -> Vec<Count> {
     let counts = counts(report);
-    let count = |severity, number: usize| {
-        let word = noun(severity, number);
-        json!({"sign": sign(severity), "number": number, "word": word})
-    };
-    let mut all = Vec::new();
-    for severity in [Severity::Error, Severity::Warning, Severity::Unknown, Severity::Note] {
-        all.push(count(severity, counts.findings.get(&severity).copied().unwrap_or_default()));
-    }
-    all.push(count(Severity::Ok, counts.well));
-    if !report.unreachable.is_empty() {
-        let word = if report.obstacles.is_empty() { LOST.word } else { "not read" };
-        all.push(json!({"sign": Sign { word, ..LOST }, "number": report.unreachable.len(), "word": word}));
-    }
-    all
+    let count = |severity, number| Count { sign: sign(severity), number, word: noun(severity, number) };
+    let kinds = [Severity::Error, Severity::Warning, Severity::Unknown, Severity::Note];
+    let found =
+        kinds.map(|severity| count(severity, counts.findings.get(&severity).copied().unwrap_or_default()));
+    let word = if report.obstacles.is_empty() { LOST.word } else { "not read" };
+    let lost = Count { sign: Sign { word, ..LOST }, number: report.unreachable.len(), word };
+    found
+        .into_iter()
+        .chain([count(Severity::Ok, counts.well)])
+        .chain((lost.number > 0).then_some(lost))
+        .collect()
 }
 
-fn combs(report: &Report) -> [Value; 2] {
+fn combs(report: &Report) -> Vec<Honeycomb> {
     let small = report.nodes.len() > LARGE_TILES;
-    let [wide, narrow] = if small { SMALL_COLUMNS } else { COLUMNS };
-    [comb::honeycomb(report, "wide", wide, small), comb::honeycomb(report, "narrow", narrow, small)]
+    let columns = if small { SMALL_COLUMNS } else { COLUMNS };
+    ["wide", "narrow"]
+        .into_iter()
+        .zip(columns)
+        .map(|(class, columns)| Honeycomb::of(report, class, columns, small))
+        .collect()
 }
 
 fn node(report: &Report, key: usize) -> PageNode<'_> {
@@ -131,19 +186,16 @@ fn node(report: &Report, key: usize) -> PageNode<'_> {
     PageNode { node, key, sign: parts::of_node(report, &node.name), fault: fault.map(Fault::to_string), help }
 }
 
-/// The findings by severity.
-fn groups(report: &Report, found: &[Grouped<'_>], checks: &[&Check]) -> Vec<Value> {
+fn groups(report: &Report, found: &[Grouped<'_>], checks: &[&Check]) -> Vec<SeverityGroup> {
     let found = found.iter().enumerate();
     let groups =
-        grouped(found.map(|(number, one)| (one.severity, parts::finding(report, number, one, checks))));
-    let group = |(severity, findings): (Severity, Vec<Value>)| {
-        let title = style(severity).title;
-        json!({"sign": sign(severity), "title": title, "findings": findings})
-    };
+        grouped(found.map(|(number, one)| (one.severity, PageFinding::of(report, number, one, checks))));
+    let group =
+        |(severity, findings)| SeverityGroup { sign: sign(severity), title: style(severity).title, findings };
     groups.into_iter().map(group).collect()
 }
 
-fn page_changes(changes: &Changes) -> Value {
+fn page_changes(changes: &Changes) -> PageChanges {
     let tone = |tone| match tone {
         Tone::Bad => "error",
         Tone::Warn => "warning",
@@ -152,9 +204,9 @@ fn page_changes(changes: &Changes) -> Value {
     };
     let rows = changes::rows(changes).map(|ChangeRow { nodes, tone: colour, what, message, check }| {
         let (nodes, message) = (parts::names(nodes), spans(message));
-        json!({"tone": tone(colour), "what": what, "nodes": nodes, "message": message, "check": check})
+        PageChange { tone: tone(colour), what, nodes, message, check: check.to_owned() }
     });
-    json!({"since": changes::when(&changes.since), "rows": rows.collect::<Value>()})
+    PageChanges { since: changes::when(&changes.since), rows: rows.collect() }
 }
 
 #[cfg(test)]

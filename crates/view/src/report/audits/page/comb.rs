@@ -1,11 +1,12 @@
 //! The cluster as a drawing of a honeycomb: managers above, workers below. Each tile shows the sign of the node's worst
 //! finding.
 
-use serde_json::{Value, json};
+use serde::Serialize;
 use skep_audit::{AuditedNode, PLACES, Report};
 use skep_inventory::model::Role;
 
 use super::parts;
+use crate::report::html::Sign;
 
 /// Length of a side of a large and of a small tile, in the drawing's units.
 const SIDE: [f64; 2] = [78.0, 38.0];
@@ -17,39 +18,73 @@ const MARGIN: f64 = 4.0;
 const LETTERS: usize = 17;
 const SMALL_LETTERS: usize = 6;
 
-/// The drawing for one width of screen, with at most `columns` tiles in a row.
-pub(super) fn honeycomb(report: &Report, class: &str, columns: usize, small: bool) -> Value {
-    let side = SIDE[usize::from(small)];
-    let (width, step) = (side * 3_f64.sqrt() + GAP, side * 1.5 + GAP * 0.87);
-    let of = |role| report.nodes.iter().enumerate().filter(move |(_, node)| node.role == role);
-    let roles: [Vec<_>; 2] = [of(Role::Manager).collect(), of(Role::Worker).collect()];
-    // Prefer a compact drawing to one long row.
-    let compact = (report.nodes.len() as f64 * 1.7).sqrt().ceil() as usize;
-    let columns = columns.min(compact.max(3)).max(1);
-    let rows = roles.iter().flat_map(|nodes| nodes.chunks(columns));
-    let mut tiles = Vec::new();
-    let (mut last_x, mut last_y) = (0_f64, 0_f64);
-    for (row, nodes) in rows.enumerate() {
-        last_y = rounded(side + MARGIN + row as f64 * step);
-        for (column, (key, node)) in nodes.iter().enumerate() {
-            let x = rounded((column as f64 + 0.5 + if row % 2 == 1 { 0.5 } else { 0.0 }) * width + MARGIN);
-            last_x = last_x.max(x);
-            tiles.push(tile(report, *key, node, [x, last_y], small));
-        }
-    }
-    json!({
-        "class": class,
-        "small": small,
-        "width": rounded(last_x + width / 2.0 + MARGIN),
-        "height": rounded(last_y + side + MARGIN),
-        "outline": hexagon(side),
-        // The inner line marks managers.
-        "inner": hexagon(side - 7.0),
-        "tiles": tiles,
-    })
+/// The drawing for one width of screen.
+#[derive(Debug, Serialize)]
+pub(super) struct Honeycomb {
+    class: &'static str,
+    small: bool,
+    width: f64,
+    height: f64,
+    /// Corners of a tile around its middle.
+    outline: String,
+    /// The same for the inner line, which marks managers.
+    inner: String,
+    tiles: Vec<Tile>,
 }
 
-fn tile(report: &Report, key: usize, node: &AuditedNode, [x, y]: [f64; 2], small: bool) -> Value {
+/// A node in the drawing.
+#[derive(Debug, Serialize)]
+struct Tile {
+    key: usize,
+    x: f64,
+    y: f64,
+    sign: Sign,
+    manager: bool,
+    name: String,
+    role: String,
+    board: String,
+    label: String,
+    /// The whole text, for screen readers and as a tooltip.
+    told: String,
+}
+
+impl Honeycomb {
+    /// Draws the nodes, with at most `columns` tiles in a row.
+    pub(super) fn of(report: &Report, class: &'static str, columns: usize, small: bool) -> Self {
+        let side = SIDE[usize::from(small)];
+        let (width, step) = (side * 3_f64.sqrt() + GAP, side * 1.5 + GAP * 0.87);
+        let of = |role| report.nodes.iter().enumerate().filter(move |(_, node)| node.role == role);
+        let roles: [Vec<_>; 2] = [of(Role::Manager).collect(), of(Role::Worker).collect()];
+        // Prefer a compact drawing to one long row.
+        let compact = (report.nodes.len() as f64 * 1.7).sqrt().ceil() as usize;
+        let columns = columns.min(compact.max(3)).max(1);
+        let rows = roles.iter().flat_map(|nodes| nodes.chunks(columns));
+        let mut tiles = Vec::new();
+        for (row, nodes) in rows.enumerate() {
+            for (column, (key, node)) in nodes.iter().enumerate() {
+                let x = (column as f64 + 0.5 + if row % 2 == 1 { 0.5 } else { 0.0 }) * width;
+                let tile = Tile {
+                    x: rounded(x + MARGIN),
+                    y: rounded(side + MARGIN + row as f64 * step),
+                    ..tile(report, *key, node, small)
+                };
+                tiles.push(tile);
+            }
+        }
+        let most = |of: fn(&Tile) -> f64| tiles.iter().map(of).fold(0.0, f64::max);
+        Self {
+            class,
+            small,
+            width: rounded(most(|tile| tile.x) + width / 2.0 + MARGIN),
+            height: rounded(most(|tile| tile.y) + side + MARGIN),
+            outline: hexagon(side),
+            inner: hexagon(side - 7.0),
+            tiles,
+        }
+    }
+}
+
+fn tile(report: &Report, key: usize, node: &AuditedNode, small: bool) -> Tile {
     let sign = parts::of_node(report, &node.name);
     let role = if node.leader { "leader".to_owned() } else { node.role.to_string() };
     let board = node.board.clone().unwrap_or_else(|| node.machine.clone());
@@ -57,21 +92,11 @@ fn tile(report: &Report, key: usize, node: &AuditedNode, [x, y]: [f64; 2], small
     let label = label.unwrap_or_default();
     let told = [&node.name.0, &role, &board, &label, sign.word];
     let told = told.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ");
+    let (x, y, manager) = (0.0, 0.0, node.role == Role::Manager);
     // In large clusters, names usually differ at the end.
     let name = if small { ending(&node.name.0, SMALL_LETTERS) } else { shortened(&node.name.0, 13) };
-    json!({
-        "key": key,
-        "x": x,
-        "y": y,
-        "sign": sign,
-        "manager": node.role == Role::Manager,
-        "name": name,
-        "role": role,
-        "board": shortened(&board, LETTERS),
-        "label": shortened(&label, 14),
-        // For screen readers, and as a tooltip.
-        "told": told,
-    })
+    let (board, label) = (shortened(&board, LETTERS), shortened(&label, 14));
+    Tile { key, x, y, sign, manager, name, role, board, label, told }
 }
 
 /// The corners of a hexagon that stands on a corner.

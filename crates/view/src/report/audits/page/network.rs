@@ -60,8 +60,9 @@ impl PortTables {
         let findings = by_way(found);
         let grid = Grid::of(report, reach);
         let pairs: HashMap<_, _> = grid.pairs.iter().map(|pair| ((pair.from, pair.to), pair)).collect();
+        let all: Vec<_> = report.nodes.iter().map(|node| &node.name).collect();
         let known = |name: &&NodeName| grid.pairs.iter().any(|pair| pair.from == *name || pair.to == *name);
-        let mut nodes: Vec<_> = report.nodes.iter().map(|node| &node.name).filter(known).collect();
+        let mut nodes: Vec<_> = all.into_iter().filter(known).collect();
         let tried = nodes.len();
         if tried > MANY {
             let bad: Vec<_> = grid.pairs.iter().filter(|pair| !pair.is_clear()).collect();

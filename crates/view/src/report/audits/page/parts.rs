@@ -1,13 +1,12 @@
 //! Elements that several parts of the page use: signs of nodes, and findings.
 
 use serde::Serialize;
-use serde_json::{Value, json};
 use skep_audit::{Check, Report};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::Severity;
+use skep_plan::cluster::{Evidence, Severity};
 
 use crate::report::audits::findings::{Detail, Grouped};
-use crate::report::html::{Sign, lost, sign, spans};
+use crate::report::html::{Sign, Span, lost, sign, spans};
 
 /// The sign of the worst finding about a node.
 pub(super) fn of_node(report: &Report, name: &NodeName) -> Sign {
@@ -33,38 +32,67 @@ pub(super) fn names(nodes: &[NodeName]) -> String {
 }
 
 /// One finding with all its details.
-pub(super) fn finding(report: &Report, number: usize, finding: &Grouped<'_>, checks: &[&Check]) -> Value {
-    let check = checks.iter().find(|check| check.id == finding.check && finding.severity != Severity::Ok);
-    let nodes: Vec<_> = finding.subjects().map(|name| whom(report, name)).collect();
-    let keys: Vec<_> = nodes.iter().map(|node| node.key.as_str()).collect();
-    json!({
-        "number": number,
-        "sign": sign(finding.severity),
-        "check": finding.check,
-        "keys": keys.join(" "),
-        "nodes": nodes,
-        "message": spans(finding.message),
-        "evidence": details(&finding.evidence, |seen| json!(seen)),
-        "remedy": details(&finding.remedy, |text| remedy(text)),
-        "why": check.map_or("", |check| check.explanation),
-    })
+#[derive(Serialize)]
+pub(super) struct PageFinding {
+    number: usize,
+    sign: Sign,
+    check: String,
+
+    nodes: Vec<Subject>,
+    /// The keys of the nodes in the filter, separated by spaces.
+    keys: String,
+    message: Vec<Span>,
+    evidence: Vec<PageDetail<Evidence>>,
+    remedy: Vec<PageDetail<Remedy>>,
+    why: &'static str,
 }
 
-/// Evidence or fixes. Each names its nodes, unless it is for all nodes of the finding.
-fn details<T>(all: &[Detail<'_, T>], shown: impl Fn(&T) -> Value) -> Value {
-    let detail = |said: &Detail<'_, T>| {
+/// Evidence or fixes for some of the nodes.
+#[derive(Serialize)]
+struct PageDetail<T> {
+    /// The names of these nodes. Empty if the items are for all nodes of the finding.
+    nodes: String,
+    items: Vec<T>,
+}
+
+#[derive(Serialize)]
+struct Remedy {
+    spans: Vec<Span>,
+    /// The text for the copy button: the commands, or the whole text if it has none.
+    copy: String,
+}
+
+impl PageFinding {
+    pub(super) fn of(report: &Report, number: usize, finding: &Grouped<'_>, checks: &[&Check]) -> Self {
+        let check = checks.iter().find(|check| check.id == finding.check && finding.severity != Severity::Ok);
+        let nodes: Vec<_> = finding.subjects().map(|name| whom(report, name)).collect();
+        Self {
+            number,
+            sign: sign(finding.severity),
+            check: finding.check.to_owned(),
+
+            keys: nodes.iter().map(|node| node.key.as_str()).collect::<Vec<_>>().join(" "),
+            nodes,
+            message: spans(finding.message),
+            evidence: finding.evidence.iter().map(|said| PageDetail::of(said, Evidence::clone)).collect(),
+            remedy: finding.remedy.iter().map(|said| PageDetail::of(said, |text| remedy(text))).collect(),
+            why: check.map_or("", |check| check.explanation),
+        }
+    }
+}
+
+impl<T> PageDetail<T> {
+    fn of<S>(said: &Detail<'_, S>, shown: impl Fn(&S) -> T) -> Self {
         let nodes = if said.nodes.is_empty() { String::new() } else { names(&said.nodes) };
-        json!({"nodes": nodes, "items": said.items.iter().map(&shown).collect::<Value>()})
-    };
-    all.iter().map(detail).collect()
+        Self { nodes, items: said.items.iter().map(shown).collect() }
+    }
 }
 
-/// The copy button gets the commands of a fix, or the whole text if it has none.
-fn remedy(text: &str) -> Value {
+fn remedy(text: &str) -> Remedy {
     let spans = spans(text);
     let commands: Vec<_> = spans.iter().filter(|span| span.code).map(|span| span.text.as_str()).collect();
     let copy = if commands.is_empty() { text.to_owned() } else { commands.join("\n") };
-    json!({"spans": spans, "copy": copy})
+    Remedy { spans, copy }
 }
 
 /// A node with its key in the filter. Without a name, the cluster as a whole.
