@@ -59,6 +59,7 @@ mod without_engine;
 
 use std::process::ExitCode;
 
+pub(crate) use files::files_below;
 pub(crate) use freeze::frozen_ids;
 pub use installed::Installed;
 pub(crate) use installed::folders_with_files;

@@ -32,29 +32,40 @@ pub(crate) fn ignore(folder: &Path) -> io::Result<()> {
 
 /// Fails if git tracks a secret file of the inventory that is not encrypted.
 pub(crate) fn refuse_tracked(inventory: &Inventory) -> Result<(), Failure> {
-    let mut files = secret_paths(inventory).into_iter().filter_map(|path| path.canonicalize().ok());
-    let Some(path) = files.find(|path| is_tracked_as_it_is(path) && !is_protected_key(path)) else {
-        return Ok(());
-    };
+    for path in secret_paths(inventory).into_iter().filter_map(|path| path.canonicalize().ok()) {
+        if is_in_checkout(&path) && !is_protected_key(&path) && is_tracked_as_it_is(&path)? {
+            return Err(refusal(&path));
+        }
+    }
+    Ok(())
+}
+
+fn refusal(path: &Path) -> Failure {
     let folder = typed_word(&path.with_file_name("").to_string_lossy());
     let name = typed_word(&path.file_name().unwrap_or_default().to_string_lossy());
     let help = format!(
         "run `(cd {folder} && git rm --cached {name} && echo {name} >>.gitignore)`, and commit; if you have pushed it, \
          others may know that secret"
     );
-    Err(Failure::usage(format!("git tracks {}, which has a secret", path.display())).help(help))
+    Failure::usage(format!("git tracks {}, which has a secret", path.display())).help(help)
+}
+
+fn is_in_checkout(path: &Path) -> bool {
+    path.ancestors().any(|folder| folder.join(".git").is_file() || folder.join(".git/HEAD").exists())
 }
 
 /// git-crypt and similar programs encrypt a file with a filter.
-fn is_tracked_as_it_is(path: &Path) -> bool {
-    let Some(name) = path.file_name() else { return false };
-    if !path.ancestors().any(|folder| folder.join(".git").exists()) {
-        return false;
-    }
+fn is_tracked_as_it_is(path: &Path) -> Result<bool, Failure> {
+    let name = path.file_name().unwrap_or_default();
     let mut git = Command::new("git");
     git.args(["ls-files", "--"]).arg(format!(":(literal,attr:!filter){}", name.display()));
-    git.current_dir(path.with_file_name(""))
-        .stdin(Stdio::null())
-        .output()
-        .is_ok_and(|output| !output.stdout.is_empty())
+    let cause = match git.current_dir(path.with_file_name("")).stdin(Stdio::null()).output() {
+        Ok(output) if output.status.success() => return Ok(!output.stdout.is_empty()),
+        Ok(output) => String::from_utf8_lossy(&output.stderr).into_owned(),
+        // Without git, this computer commits nothing.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        Err(error) => error.to_string(),
+    };
+    let message = format!("skep cannot check whether git tracks {}: {}", path.display(), cause.trim());
+    Err(Failure::usage(message).help("`git status` must work in that folder"))
 }

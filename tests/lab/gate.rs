@@ -23,6 +23,9 @@ pub(crate) fn trials() -> Vec<Test> {
         ("two_deployments_at_once_make_one_writer", at_once),
         ("a_service_keeps_its_disk_and_follows_its_stick", hardware),
         ("each_way_to_deploy_refuses_the_same_risks", risks::each_way_refuses),
+        ("an_import_takes_no_risk_into_the_swarm", risks::imports_refuse),
+        ("a_late_pin_outlasts_rollbacks", late_pin),
+        ("a_job_runs_where_its_files_are", job),
         ("what_runs_with_a_risk_stays_until_it_is_changed", risks::what_runs_stays),
         ("up_keeps_images_and_stores_only_logins_that_are_demanded", risks::images_and_logins),
     ]
@@ -112,11 +115,68 @@ fn image() {
     has_started(bench, "n1", 2);
 }
 
+/// Docker deploys the stack, so that it has no pin.
+fn deploy_by_hand(bench: &Bench, text: &str) {
+    fs::write(bench.file("web.yml"), format!("version: '3.8'\n{text}")).unwrap();
+    bench.copy(&bench.file("web.yml"), "n1", "/srv/web.yml");
+    bench.on("n1", "docker stack deploy --resolve-image never -c /srv/web.yml web");
+}
+
+fn late_pin() {
+    let (bench, text) = (&lab("gate-late"), stack("'/srv/db:/db'", ""));
+    let pins = "docker service inspect -f '{{.Spec.TaskTemplate.Placement.Constraints}}' web_db";
+    let pin = "[node.labels.skep.folder.srv.db == here]\n";
+    bench.on("n1", "docker node update --availability pause n1");
+    deploy_by_hand(bench, &text);
+    has_started(bench, "n2", 1);
+    bench.on("n1", "docker node update --availability active n1");
+
+    // The inventory has neither this stack nor `backup`.
+    skep(bench, "up").exits(0);
+    assert_eq!(bench.on("n1", pins), pin);
+    bench.skep(&["plan", "--exit-code"]).exits(0);
+    skep(bench, "stack rollback web --timeout 5s").prints("pinned it to its data, and that stays");
+    assert_eq!(bench.on("n1", pins), pin);
+    has_started(bench, "n2", 1);
+
+    deploy(bench, &text, "").exits(0);
+    skep(bench, "stack rollback web").exits(0);
+    assert_eq!(bench.on("n1", pins), pin);
+    assert_eq!(bench.on("n1", "ls /srv/db"), "");
+}
+
+fn job() {
+    let bench = &lab("gate-job");
+    let text = |word: &str| {
+        let job = stack("'data:/db'", "mode: replicated-job").replace("update_config: {monitor: 1s}, ", "");
+        job.replace("exec sleep infinity", &format!("echo {word}"))
+    };
+    let has_run = |times: usize| {
+        bench.settles_to("n2", "wc -l </var/lib/docker/volumes/web_data/_data/log", &times.to_string());
+    };
+    deploy_on_n2(bench, &text("one")).prints("n2 as the node of");
+    deploy(bench, &text("two"), "").exits(0);
+    has_run(2);
+    assert_eq!(bench.on("n1", "docker volume ls -q"), "");
+
+    // An earlier skep has not pinned it. A pin alone is no reason to run it.
+    bench.on("n1", "docker service update -q --constraint-rm 'node.labels.skep.volume.web_data == here' --constraint-add node.hostname==n2 web_db");
+    has_run(3);
+    let on_n2 = text("two").replace("deploy: {", "deploy: {placement: {constraints: [node.hostname==n2]}, ");
+    deploy(bench, &on_n2, "").exits(0).prints("matches its files");
+    has_run(3);
+}
+
 fn data() {
     let (bench, text) = (&lab("gate-data"), stack("'/srv/db:/db'", ""));
     let of_slots =
         stack("'data:/db'", "replicas: 2").replace("data: {}", "data: {name: 'db-{{.Task.Slot}}'}");
     deploy(bench, &of_slots, "").exits(1).prints("give it a place");
+    deploy_by_hand(bench, &of_slots);
+    bench.settles_to("n2", "docker ps -q | wc -l", "1");
+    skep(bench, "node drain n2").exits(6).prints("a task that moves starts without them");
+    skep(bench, "stack rm web").exits(0);
+
     deploy_on_n2(bench, &text).prints("n2 as the node of");
     skep(bench, "node drain n2").exits(0).prints("waits until n2 is back");
     bench.settles_to("n2", "docker ps -q", "");
@@ -165,6 +225,10 @@ fn anonymous() {
     let (bench, line) = (&lab("gate-anon"), "add `- db-db:/db` to its `volumes`");
     ["n1", "n2"].iter().for_each(|node| import(bench, node, "-c 'VOLUME /db' - localhost/app"));
     deploy_on_n2(bench, &stack("", "")).says(line);
+    skep(bench, "status").prints("keeps /db in an anonymous volume");
+    bench.on("n2", "systemctl stop ssh");
+    skep(bench, "stack restart web").exits(1).prints("skep cannot read n2");
+    bench.on("n2", "systemctl start ssh");
     for (command, code) in [("stack restart web", 1), ("node drain n2", 6)] {
         skep(bench, command).exits(code).prints("would lose 1 KiB in 1 file in /db").prints(line);
     }
@@ -181,6 +245,7 @@ fn anonymous() {
     skep(bench, "stack rm web").exits(0);
     deploy_on_n2(bench, &stack("", "labels: {skep.may-be-empty: /db}")).never("anonymous");
     skep(bench, "stack restart web").exits(0).never("anonymous");
+    skep(bench, "status").never("anonymous");
 }
 
 fn labels() {

@@ -128,7 +128,9 @@ fn a_start_script_gets_its_line(bench: &Bench) {
 
 fn postgres_is_sent_to_a_local_volume(bench: &Bench) {
     let service = on_board("postgres", "/var/lib/postgresql/data");
-    deploy(bench, "db", &service, "share: shared/db")
+    deploy(bench, "db", &service, "share: shared/db").exits(1).prints("would be on a share");
+    let on_purpose = service.replace("deploy: {", "deploy: {labels: {skep.database-on-share: 'true'}, ");
+    deploy(bench, "db", &on_purpose, "share: shared/db")
         .exits(1)
         .says("give /var/lib/postgresql/data a local volume");
     deploy(bench, "db", &service, "").exits(0);

@@ -142,7 +142,8 @@ pub(crate) fn with_failure(case: &Case, whole: &Run, run: &Run) -> Option<String
     let is_named =
         [CAUSE, "cannot be read"].iter().any(|words| run.text.contains(words) && !whole.text.contains(words))
             || new.any(|line| line.contains("cannot read") || line.contains("does not answer"));
-    if run.code == Some(0) && whole.code != Some(0) && !run.text.contains(CAUSE) && !is_named {
+    let warns_instead = case.may_only_warn && is_named;
+    if run.code == Some(0) && whole.code != Some(0) && !run.text.contains(CAUSE) && !warns_instead {
         return Some("returns 0 without a word".to_owned());
     }
     let gone = whole.cautions.difference(&run.cautions).next()?;

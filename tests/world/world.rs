@@ -317,6 +317,7 @@ pub fn running(swarm: SwarmView) -> Engine {
         id: "engine".to_owned(),
         storage_driver: "overlay2".to_owned(),
         live_restore: false,
+        runs_containers: false,
         started_unix_ms: 0,
         swarm,
         settings: Settings::default(),

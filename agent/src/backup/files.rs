@@ -21,7 +21,7 @@ pub(super) fn is_set_aside(path: &Path) -> bool {
 }
 
 /// The regular files below a folder, or the file itself. Only the path itself may be a link.
-pub(super) fn files_below(path: &Path) -> impl Iterator<Item = (PathBuf, Metadata)> {
+pub(crate) fn files_below(path: &Path) -> impl Iterator<Item = (PathBuf, Metadata)> {
     files_outside(path, &[])
 }
 

@@ -139,6 +139,9 @@ pub struct Running {
     pub storage_driver: String,
     /// Whether live-restore is on. A swarm does not allow it.
     pub live_restore: bool,
+    /// Whether any container runs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub runs_containers: bool,
     /// When the engine process started, in milliseconds since 1970.
     pub started_unix_ms: i64,
     /// The swarm as this engine sees it.

@@ -5,9 +5,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use skep_docker::ContainerFile;
+use skep_docker::{ContainerFile, ContainerMount, is_anonymous};
 
 use super::read::{mount_table, names_in, value};
+use crate::backup::files_below;
 use crate::host::space::Space;
 use crate::host::{Host, mounts, text};
 
@@ -39,9 +40,27 @@ pub struct Usage {
     /// The names of the containers that run and are not tasks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub standalone: Vec<String>,
+    /// The anonymous volumes of running tasks that have a file. Only the first file is counted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub anonymous: Vec<Anonymous>,
     /// Whether packages have asked for a reboot, or a kernel was installed since the boot.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_reboot: bool,
+}
+
+/// A volume that the engine removes together with its task.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Anonymous {
+    /// The service of the task.
+    pub service: String,
+    /// Its ID.
+    pub name: String,
+    /// Its path in the container.
+    pub target: String,
+    /// The number of its files.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
 }
 
 impl Usage {
@@ -49,6 +68,7 @@ impl Usage {
     pub fn read(host: &Host, engine: &Path) -> Self {
         let (stat, memory) = (text(host, "/proc/stat"), text(host, "/proc/meminfo"));
         let ticks = stat.lines().next().unwrap_or_default().split(' ').filter_map(|word| word.parse().ok());
+        let (standalone, anonymous) = of_alive_containers(host, engine);
         Self {
             ticks: ticks.collect(),
             memory: ["MemTotal:", "MemAvailable:"].map(|key| field(&memory, key).unwrap_or(0) << 10),
@@ -59,7 +79,8 @@ impl Usage {
             containers: containers(host),
             run: None,
             volumes: volumes(host, engine),
-            standalone: standalone(host, engine),
+            standalone,
+            anonymous,
             needs_reboot: asks_for_reboot(host) || has_new_kernel(host, &stat),
         }
     }
@@ -124,18 +145,40 @@ fn volumes(host: &Host, engine: &Path) -> Vec<String> {
     names
 }
 
-fn standalone(host: &Host, engine: &Path) -> Vec<String> {
+/// [`Usage::standalone`] and [`Usage::anonymous`].
+fn of_alive_containers(host: &Host, engine: &Path) -> (Vec<String>, Vec<Anonymous>) {
     let folder = engine.join("containers").display().to_string();
-    let name = |id: &String| {
-        // Most containers are tasks, and are not worth parsing.
-        let text = Some(text(host, &format!("{folder}/{id}/config.v2.json")));
-        let file =
-            serde_json::from_str(&text.filter(|it| !it.contains(r#""com.docker.swarm.task.id":"#))?).ok()?;
+    let mut standalone = Vec::new();
+    let mut anonymous = Vec::new();
+    for id in names_in(host, &folder) {
+        let Ok(file) = serde_json::from_str(&text(host, &format!("{folder}/{id}/config.v2.json"))) else {
+            continue;
+        };
         let container = ContainerFile(&file);
-        let is_alive = container.is_restarting() || host.path(format!("/proc/{}", container.pid()?)).exists();
-        is_alive.then(|| container.name().to_owned())
-    };
-    names_in(host, &folder).iter().filter_map(name).collect()
+        let has_process = container.pid().is_some_and(|pid| host.path(format!("/proc/{pid}")).exists());
+        if !has_process && !container.is_restarting() {
+            continue;
+        }
+        match container.service() {
+            Some(service) => anonymous
+                .extend(container.mounts().filter_map(|mount| with_file(host, engine, service, mount))),
+            None => standalone.push(container.name().to_owned()),
+        }
+    }
+    (standalone, anonymous)
+}
+
+/// Returns None unless the mount is an anonymous volume with a file.
+fn with_file(host: &Host, engine: &Path, service: &str, mount: ContainerMount<'_>) -> Option<Anonymous> {
+    let name = mount.volume().filter(|name| is_anonymous(name))?;
+    let (_, first) = files_below(&host.path(engine.join("volumes").join(name).join("_data"))).next()?;
+    Some(Anonymous {
+        service: service.to_owned(),
+        name: name.to_owned(),
+        target: mount.destination()?.to_owned(),
+        files: 1,
+        bytes: first.len(),
+    })
 }
 
 fn is_local(row: &mounts::Row) -> bool {

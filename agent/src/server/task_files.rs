@@ -15,6 +15,7 @@ use super::measure::{self, Contents, if_there, is_local, mount_table};
 use crate::backup::folders::folder_name;
 use crate::backup::volume::{Volume, VolumeKind};
 use crate::facts::hardware::Hardware;
+use crate::facts::usage::Anonymous;
 use crate::host::http::{self, SOCKET};
 use crate::host::mounts::Row;
 use crate::host::{Fault, Host};
@@ -47,21 +48,6 @@ pub struct TaskFiles {
     /// The anonymous volumes that cannot be read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unread: Vec<Fault>,
-}
-
-/// A volume that the engine removes together with its task.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Anonymous {
-    /// The service of the task.
-    pub service: String,
-    /// Its ID.
-    pub name: String,
-    /// Its path in the container.
-    pub target: String,
-    /// The number of its files.
-    pub files: u64,
-    /// Their size.
-    pub bytes: u64,
 }
 
 pub(super) fn run(services: &[&str]) -> io::Result<()> {

@@ -50,6 +50,11 @@ impl<'a> Info<'a> {
         value.contains("containerd.snapshotter")
     }
 
+    /// Whether any container runs.
+    pub fn runs_containers(self) -> bool {
+        self.0["ContainersRunning"].as_u64() > Some(0)
+    }
+
     /// Whether live-restore is on.
     pub fn has_live_restore(self) -> bool {
         self.0["LiveRestoreEnabled"] == true

@@ -13,6 +13,7 @@ use skep_stack::hosts::{self, HostAnswer};
 use skep_stack::pins::{self, NewLabel};
 use skep_stack::plan::{Images, Options, Planned, ServiceAction, ServiceChange, Versions, plan};
 use skep_stack::plugins::{self, Plugin};
+use skep_stack::reach::Settings;
 use skep_stack::removals::{self, Removal};
 use skep_stack::share_volumes;
 use skep_stack::sync::services::FileFacts;
@@ -66,6 +67,8 @@ pub struct DeploymentFacts {
     pub hosts: BTreeMap<NodeName, HostAnswer>,
     /// The nodes that the run has read before, and whose kernel lacks IP_VS.
     pub without_ip_vs: BTreeSet<NodeName>,
+    /// The files in which services may name each other.
+    pub settings: Settings,
     /// The containers of the nodes, if services replace some.
     pub engines: Engines,
     /// The disks and devices of the nodes in `hosts`.

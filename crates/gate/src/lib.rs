@@ -35,7 +35,6 @@ pub use forecast::Forecast;
 pub use host_plan::concerns_tasks;
 pub use promises::{Expectations, Promises};
 pub use safeguards::address::HandOver;
-pub use safeguards::anonymous;
 pub use safeguards::image::ImageQuestion;
 pub use stack_change::StackChange;
 pub use wish::Wish;

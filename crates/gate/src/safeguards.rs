@@ -1,7 +1,7 @@
 //! Each promise about running services. A safeguard reads the input, and adds work, a warning or a refusal to the verdict.
 
 pub(crate) mod address;
-pub mod anonymous;
+mod anonymous;
 mod binds;
 mod bound_files;
 mod compose_files;

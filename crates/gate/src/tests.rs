@@ -10,7 +10,8 @@ mod writers;
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use skep_agent::server::task_files::{Anonymous, TaskFiles};
+use skep_agent::facts::usage::Anonymous;
+use skep_agent::server::task_files::TaskFiles;
 use skep_docker::{NAMESPACE, Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;

@@ -16,6 +16,7 @@ use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::quorum;
 use crate::cluster::{ClusterView, Finding, Host, NextCommand, Severity};
 use crate::plan::Step;
+use crate::plan::projects::name_in;
 use crate::script;
 
 /// The label of the swarm with the [`Machines`].
@@ -241,10 +242,6 @@ fn serves_shares(host: &Host) -> bool {
 pub fn is_deserted(members: &[Member], own: &NodeName) -> bool {
     let mut others = members.iter().filter(|member| member.name() != own.0).peekable();
     others.peek().is_some() && others.all(Member::is_down)
-}
-
-fn name_in(note: &str) -> Option<String> {
-    Some(serde_json::from_str::<serde_json::Value>(note).ok()?["name"].as_str()?.to_owned())
 }
 
 /// The steps after which a machine starts nothing of its old work, apart from the tasks of its swarm.

@@ -142,9 +142,9 @@ pub fn is_labelled(members: &[Member], volume: &str) -> bool {
     !labelled(members, volume).is_empty()
 }
 
-/// Whether a service has one task at most, which keeps running or has a schedule.
+/// Whether a service or a job has one task at most.
 pub fn is_single(spec: &Spec) -> bool {
-    !spec.is_global() && !spec.runs_at_each_update() && spec.tasks_in_all() <= Some(1)
+    !spec.is_global() && spec.tasks_in_all() <= Some(1)
 }
 
 /// Whether the user lets a service start without its files.

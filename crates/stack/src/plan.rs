@@ -197,6 +197,10 @@ impl Planned {
                 && !compare_services(&pins::unpinned(running.spec()), &pins::unpinned(&work.spec), networks)
                     .changes
                     .is_empty();
+            // A pin would run such a job again, so the job gets it with its next edit.
+            if work.spec.runs_at_each_update() && !work.is_edited {
+                changes.clear();
+            }
             let assessment = Assessment::of(running, observed);
             if assessment.is_abandoned() && !restarts && !replaces {
                 work.spec.keep_tasks(running.spec());

@@ -1,19 +1,52 @@
 //! Finds the services that connect to another one by its virtual IP, which a kernel without IP_VS cannot do.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
 
 use regex_lite::{Regex, escape};
 use skep_base::words::list;
-use skep_docker::Member;
+use skep_docker::{ConfigKind, Member, Mount};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::{Cause, Finding};
 
-use crate::convert::{Service, Stack};
+use crate::convert::{Content, Service, Stack};
 use crate::risks::Risk;
+use crate::sync::services::Delivery;
 
 /// The parts of the name of a variable whose whole value may be a host.
 const HOST_VARIABLES: [&str; 4] = ["HOST", "SERVER", "ADDR", "UPSTREAM"];
+
+/// How the names of bound files with settings end.
+const SETTINGS: [&str; 7] = [".conf", ".cfg", ".ini", ".toml", ".yml", ".yaml", "Caddyfile"];
+
+/// The texts of the configs and of the bound settings of each service, by its name.
+pub type Settings = BTreeMap<String, String>;
+
+/// Reads the settings from this computer. The deployment itself reports a file that cannot be read.
+pub fn settings(stack: &Stack, deliveries: &[Delivery]) -> Settings {
+    let is_setting = |path: &Path| SETTINGS.iter().any(|end| path.to_string_lossy().ends_with(end));
+    let sent = deliveries.iter().flat_map(|delivery| &delivery.local.paths);
+    let sent = BTreeMap::from_iter(sent.filter(|(on_node, _)| is_setting(on_node)));
+    let of_service = |service: &Service| {
+        let spec = service.spec();
+        let is_bound =
+            |path: &Path| spec.mounts().filter_map(Mount::path_of_node).any(|top| path.starts_with(top));
+        let bound = sent.iter().filter(|(on_node, _)| is_bound(on_node));
+        let mut texts = Vec::from_iter(bound.filter_map(|(_, local)| fs::read_to_string(local).ok()));
+        for config in &stack.configs {
+            let is_used = spec.template().uses(ConfigKind::Config).any(|(name, _)| name == config.name);
+            match config.content.as_ref().filter(|_| is_used) {
+                Some(Content::File(path)) => texts.extend(fs::read_to_string(path)),
+                Some(Content::Text(text)) => texts.push(text.clone()),
+                _ => {}
+            }
+        }
+        (service.name.clone(), texts.join("\n"))
+    };
+    stack.services.iter().map(of_service).collect()
+}
 
 /// A service that names another one, which has a virtual IP.
 pub struct Link<'s> {
@@ -48,19 +81,21 @@ impl Link<'_> {
 }
 
 /// The links between the services of a stack.
-pub fn links(stack: &Stack) -> Vec<Link<'_>> {
+pub fn links<'s>(stack: &'s Stack, settings: &Settings) -> Vec<Link<'s>> {
     let has_virtual_ip = |server: &&Service| server.spec().has_virtual_address() && !server.spec().is_job();
     let mut links = Vec::new();
     for server in stack.services.iter().filter(has_virtual_ip) {
-        let clients =
-            stack.services.iter().filter(|client| client.key != server.key && names(client, server));
+        let clients = stack
+            .services
+            .iter()
+            .filter(|client| client.key != server.key && names(client, server, settings));
         links.extend(clients.map(|client| Link { client, server }));
     }
     links
 }
 
 /// Whether a service depends on another one that keeps running, or has it as a host in its settings.
-fn names(client: &Service, server: &Service) -> bool {
+fn names(client: &Service, server: &Service, settings: &Settings) -> bool {
     let depends = client.after.iter().any(|(key, _)| *key == server.key);
     if depends && !client.waits_for_end_of.contains(&server.key) {
         return true;
@@ -73,7 +108,8 @@ fn names(client: &Service, server: &Service) -> bool {
                 value == host && HOST_VARIABLES.iter().any(|part| name.to_uppercase().contains(part));
             is_host || connects_to(value, host)
         };
-        connects_to(&command, host) || template.variables().any(is_in)
+        let is_in_files = settings.get(&client.name).is_some_and(|text| connects_to(text, host));
+        is_in_files || connects_to(&command, host) || template.variables().any(is_in)
     };
     has_host(&server.key) || has_host(&server.name)
 }
@@ -85,7 +121,7 @@ pub fn connects_to(text: &str, host: &str) -> bool {
     }
     let host = escape(host);
     let pattern = format!(
-        r#"(://|@| -h ?|--host[= ]|\bnc( -\S+)* )["']?{host}($|[:/\s"'])|(^|[ "']){host}:\d+($|[/\s"'])"#
+        r#"(://|@| -h ?|--host[= ]|\bnc( -\S+)* )["']?{host}($|[:;/\s"'])|(^|[\s"']){host}:\d+($|[;/\s"'])"#
     );
     Regex::new(&pattern).is_ok_and(|pattern| pattern.is_match(text))
 }
@@ -104,13 +140,17 @@ mod tests {
             ("environment: {BROKER: 'web_db:5432'}", "", true),
             ("command: psql -h db", "", true),
             ("depends_on: [db]", "", true),
+            ("configs: [proxy]", "", true),
+            ("configs: [plain]", "", false),
             ("depends_on: {db: {condition: service_completed_successfully}}", "", false),
             ("environment: {DB_NAME: db, DB_HOST: tasks.db}", "", false),
             ("environment: {DB_HOST: db}", "deploy: {endpoint_mode: dnsrr}", false),
         ] {
-            let text = format!("services: {{app: {{image: a, {app}}}, db: {{image: b, {db}}}}}");
+            let configs =
+                "configs: {proxy: {content: 'proxy_pass http://db;'}, plain: {content: 'user db;'}}";
+            let text = format!("services: {{app: {{image: a, {app}}}, db: {{image: b, {db}}}}}\n{configs}");
             let (stack, _) = convert(&Project::of_text(&text, Default::default()), "web");
-            assert_eq!(links(&stack).len(), usize::from(is_linked), "{text}");
+            assert_eq!(links(&stack, &settings(&stack, &[])).len(), usize::from(is_linked), "{text}");
         }
     }
 }

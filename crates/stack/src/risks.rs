@@ -3,6 +3,7 @@
 //! There is one rule for all of them, whoever deploys: see [`Risk::is_refused`]. `skep stack check` knows no swarm, so it
 //! refuses each one.
 
+pub mod anonymous;
 mod databases;
 mod exposure;
 #[cfg(test)]

@@ -46,7 +46,7 @@ pub struct Precaution {
 }
 
 impl Precaution {
-    /// None if the service keeps its image, has no data, or does without.
+    /// None if the service keeps its image, has no data on a known node, or does without.
     pub fn of(running: &Service, wanted: &Spec, swarm: &SwarmSnapshot, layout: &Layout) -> Option<Self> {
         let spec = running.spec();
         let volumes = Vec::from_iter(layout.local_data(spec));
@@ -54,10 +54,13 @@ impl Precaution {
             return None;
         }
         let labelled = volumes.iter().flat_map(|volume| pins::labelled(&swarm.members, volume));
-        let nodes = labelled
+        let nodes: BTreeSet<_> = labelled
             .chain(swarm.runs_on(running))
             .filter_map(|member| Some(member.inventory_name()?.into()))
             .collect();
+        if nodes.is_empty() {
+            return None;
+        }
         let is_well = !Assessment::of(running, swarm).has_failed_itself() || spec.is_job();
         Some(Self {
             service: running.name().to_owned(),

@@ -158,6 +158,7 @@ pub fn of_running(volumes: &BTreeSet<String>, catalog: &Catalog, via: &NodeName)
     for volume in volumes {
         let mut hold = Hold::of(catalog, std::slice::from_ref(volume), via);
         hold.services.retain(|service| followers(volume, &specs).any(|spec| spec == service.spec()));
+        hold.services.retain(|service| !service.spec().runs_at_each_update());
         match (Question { volume, specs: &specs, catalog, silent: &[] }).answer() {
             Ok(Answer::On(member)) => {
                 steps.extend(hold.label(member, Some(Place::Here)).into_iter().chain(hold.pin(&[])))

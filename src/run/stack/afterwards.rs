@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use skep_docker::{Member, SwarmSnapshot, UpdateState};
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::stack::change::task_files;
-use skep_gate::anonymous;
 use skep_inventory::model::NodeName;
 use skep_stack::moved_ports;
 use skep_stack::plan::{Planned, ServiceChange};
+use skep_stack::risks::anonymous;
 use skep_view::report::{Level, finding};
 
 use crate::run::nodes::connections::Connections;
@@ -63,14 +63,8 @@ pub(super) async fn warn_of_anonymous(
     let found = task_files(&connections, &new, &nodes).await.into_values().flat_map(|files| files.anonymous);
     let lines = found.filter_map(|volume| {
         let spec = &planned.work.iter().find(|work| work.name() == volume.service)?.spec;
-        let line = || {
-            finding(
-                Level::Warning,
-                &anonymous::of_new(&volume, spec),
-                connections.run.common.printer().stderr(),
-            )
-        };
-        (!anonymous::is_settled(&volume, spec)).then(line)
+        let warning = anonymous::warning(&volume, spec)?;
+        Some(finding(Level::Warning, &warning, connections.run.common.printer().stderr()))
     });
     BTreeSet::from_iter(lines).iter().for_each(|line| connections.run.note(line));
 }

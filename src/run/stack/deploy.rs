@@ -167,6 +167,7 @@ impl<'a> Prepared<'a> {
             notes,
             if_changed,
             is_held,
+            settings: reach::settings(&with_jobs, &bound.deliveries),
             without_ip_vs: kernel::without_ip_vs(&connections.fleet.hosts),
             ..DeploymentFacts::default()
         };
@@ -273,7 +274,8 @@ async fn ask_nodes(
     }
     let work = &first.change.planned.work.clone();
     let in_encrypted_networks = deployment.encrypted_networks(work, members).into_values().flatten();
-    let links = if work.is_empty() { Vec::new() } else { reach::links(deployment.stack) };
+    let links =
+        if work.is_empty() { Vec::new() } else { reach::links(deployment.stack, &deployment.facts.settings) };
     let with_links = links.iter().flat_map(|link| link.nodes(members));
     hosts::ask(connections, work, members, in_encrypted_networks.chain(with_links), &mut deployment.facts)
         .await;

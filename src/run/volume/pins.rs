@@ -7,7 +7,7 @@ use skep_base::words::list;
 use skep_docker::{Spec, SwarmSnapshot};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Host;
-use skep_plan::cluster::local_files::uses;
+use skep_plan::cluster::local_files::{is_on_server, uses};
 use skep_plan::cluster::volume_backups::after_restore;
 use skep_plan::cluster::volume_labels::{Place, all_places};
 use skep_plan::plan::backup::BackupAction;
@@ -75,7 +75,7 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
 pub(in crate::run) struct OtherStacks {
     /// The line that names them.
     pub(in crate::run) note: Option<String>,
-    /// With backups, their services get pins. None if there is nothing to do or to ask.
+    /// The pins of their services. None if there is nothing to do or to ask.
     pub(in crate::run) pins: Option<Plan>,
 }
 
@@ -86,7 +86,9 @@ impl OtherStacks {
         let is_whole_run = run.common.caller == Caller::User
             && run.common.limit.is_empty()
             && run.policy.deploys == Deploys::Everything;
-        if !is_whole_run || (inventory.stacks.is_empty() && inventory.backup.is_none()) {
+        // An empty swarm is not worth a round trip.
+        let is_in_use = fleet.hosts.values().filter_map(Host::engine).any(|engine| engine.runs_containers);
+        if !is_whole_run || (inventory.stacks.is_empty() && inventory.backup.is_none() && !is_in_use) {
             return Self::default();
         }
         let Some(manager) = manager::of(run, fleet) else { return Self::default() };
@@ -120,11 +122,12 @@ async fn pins_of(connections: Connections<'_>, swarm: &SwarmSnapshot, others: &[
     let inventory = connections.run.inventory;
     let is_other =
         |spec: &&Spec| spec.labels().stack().is_some_and(|stack| others.iter().any(|own| own == stack));
-    let specs: Vec<_> = swarm.specs().filter(is_other).cloned().collect();
+    let specs: Vec<_> =
+        swarm.specs().filter(is_other).filter(|spec| !spec.runs_at_each_update()).cloned().collect();
     let mut volumes = new_pins::wanted(&specs, swarm, inventory);
     let is_pinned =
         |volume: &String| specs.iter().any(|spec| uses(spec, volume) && pins::of(spec).contains(volume));
-    volumes.retain(|volume| inventory.backup.is_some() && !is_pinned(volume));
+    volumes.retain(|volume| !is_pinned(volume) && !is_on_server(volume, &connections.fleet.hosts));
     if volumes.is_empty() {
         return None;
     }

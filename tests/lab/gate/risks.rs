@@ -98,6 +98,41 @@ pub(super) fn each_way_refuses() {
     }
 }
 
+/// Compose makes the containers of each case by hand. An import takes the values of variables from them, and the lab has
+/// no second runtime.
+pub(super) fn imports_refuse() {
+    let house = &House { bench: Bench::with_registry("risks-import", 1, None) };
+    let bench = &house.bench;
+    house.image("n1", IMAGE, "1");
+    house.write("home.yml", stack(""));
+    bench.inventory(&[("n1", "manager")], "stacks: {home: {files: [home.yml], compose_on: n1}}\n");
+    house.skep("up --yes").exits(0);
+    let make = |name: &str, keys: &str, deploy: &str| {
+        house.write("by-hand.yml", stack(&database(keys, deploy)));
+        bench.on("n1", &format!("mkdir /srv/{name}"));
+        bench.copy(&bench.file("by-hand.yml"), "n1", &format!("/srv/{name}/compose.yml"));
+        bench.on("n1", &format!("cd /srv/{name}; docker compose create; docker compose start || true"));
+    };
+    let cases =
+        CASES.iter().filter(|(keys, ..)| !keys.starts_with("environment") && !keys.starts_with("runtime"));
+    for (number, (keys, deploy, words, _)) in cases.enumerate() {
+        let name = &format!("case{number}");
+        make(name, keys, deploy);
+        let before = tasks(house);
+        let import = house.skep(&format!("stack import {name} --swarm --yes"));
+        if import.code == 6 {
+            import.says("keeps running as it is");
+        } else {
+            import.exits(1).prints(words).says("nothing was written");
+        }
+        assert_eq!(bench.on("n1", "docker service ls -q"), "", "{keys}");
+        assert_eq!(tasks(house), before, "{keys}");
+    }
+    make("plain", "volumes: ['data:/data']", "");
+    house.skep("stack import plain --swarm --yes").exits(0);
+    house.skep("stack deploy plain --yes").exits(0).prints("plain_db");
+}
+
 /// Docker deploys the stack, as an earlier skep has done.
 pub(super) fn what_runs_stays() {
     let house = &House { bench: Bench::with_registry("risks-old", 1, None) };

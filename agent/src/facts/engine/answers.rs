@@ -17,6 +17,7 @@ pub(super) fn info(info: Info<'_>, started_unix_ms: i64) -> Result<Running, Stri
         id: info.id().to_owned(),
         storage_driver: info.storage_driver().to_owned(),
         live_restore: info.has_live_restore(),
+        runs_containers: info.runs_containers(),
         started_unix_ms,
         swarm: SwarmView::read(swarm)?,
         settings: settings(info),

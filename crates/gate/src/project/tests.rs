@@ -173,6 +173,24 @@ fn a_renamed_project_is_warned_of_its_empty_folder() {
 }
 
 #[test]
+fn a_project_that_runs_under_another_name_is_refused_until_its_volume_exists() {
+    let text = "name: home\nservices: {db: {image: 'db:2', volumes: ['rows:/rows']}}\nvolumes: {rows: {}}";
+    let problems = |image: &str, volumes: &[&str]| {
+        let mut old = container(document(text).service("db").unwrap());
+        old["Labels"]["com.docker.compose.project"] = "old".into();
+        old["Image"] = image.into();
+        let storage = volumes.iter().map(ToString::to_string).collect();
+        plan(text, &OnNode { containers: vec![Container::from(&old)], storage, ..OnNode::default() })
+            .shown
+            .problems
+    };
+    let help = problems("db:1", &["old_rows"])[0].help().to_string();
+    assert!(help.contains("`was: old`") && help.contains("`docker volume create home_rows`"), "{help}");
+    assert_eq!(problems("db:1", &["old_rows", "home_rows"]), []);
+    assert_eq!(problems("wiki:1", &["old_rows"]), []);
+}
+
+#[test]
 fn a_name_server_is_told_of_systemd_resolved() {
     let on_node = running(FILE);
     let (swarm, world) = (SwarmSnapshot::default(), skep_world::World::new("home"));

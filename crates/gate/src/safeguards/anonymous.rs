@@ -1,14 +1,15 @@
 //! Safeguard: a task that is replaced loses no files in an anonymous volume. Images declare most such volumes, so only the
 //! nodes know them.
 
-use skep_agent::server::task_files::Anonymous;
+use skep_agent::facts::usage::Anonymous;
 use skep_base::words::typed_word;
 use skep_docker::Spec;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::volume_backups::contents;
 use skep_plan::cluster::{DataRisk, Finding};
 use skep_plan::plan::task_effect::Absence;
-use skep_stack::risks::{MAY_BE_EMPTY, line_to_accept, lines_for_volume, may_be_empty};
+use skep_stack::risks::anonymous::{is_settled, key_of};
+use skep_stack::risks::{MAY_BE_EMPTY, line_to_accept, lines_for_volume};
 
 use super::replaced_data::{data_in, is_prepared};
 use crate::forecast::{Cause, Disruption};
@@ -37,16 +38,11 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
 
 /// The specification of the next task. None if the loss is what the user has asked for: the service is removed, its node
 /// is switched off or leaves, or a restore or a move was forced.
-fn successor(one: &Disruption) -> Option<&Spec> {
+pub(super) fn successor(one: &Disruption) -> Option<&Spec> {
     match one.cause {
         Cause::Data | Cause::Node(Absence::UntilStart | Absence::Replaced | Absence::ForGood) => None,
         Cause::Specification | Cause::Constraint | Cause::Node(_) => one.next.as_ref(),
     }
-}
-
-/// Whether a service can do without the volume, or names it. The engine keeps a volume with a name.
-pub fn is_settled(volume: &Anonymous, spec: &Spec) -> bool {
-    may_be_empty(spec, &volume.target) || spec.mounts().any(|mount| mount.source() == Some(&volume.name))
 }
 
 fn warning(node: &NodeName, Anonymous { service, name, target, files, bytes }: &Anonymous) -> Finding {
@@ -92,16 +88,4 @@ fn copy_command(anonymous: &str, destination: &str) -> String {
         folder_of(&format!("$(docker volume create {word})"))
     };
     format!("v={anonymous}; docker pause $(docker ps -qf volume=$v) && cp -a {}/. {to}", folder_of("$v"))
-}
-
-fn key_of(spec: &Spec) -> &str {
-    spec.name().trim_prefix(spec.labels().stack().unwrap_or_default()).trim_prefix('_')
-}
-
-/// The warning after the first start of a service.
-pub fn of_new(Anonymous { service, target, .. }: &Anonymous, spec: &Spec) -> Finding {
-    let message = format!("{service} keeps {target} in an anonymous volume, which a new task does not get");
-    let (lines, _) = lines_for_volume(key_of(spec), target);
-    let accept = line_to_accept(spec.labels().get(MAY_BE_EMPTY), target);
-    Finding::warning(message).remedy(format!("{lines}; if those files may be lost, {accept}"))
 }

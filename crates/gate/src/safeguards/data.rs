@@ -44,10 +44,12 @@ pub(super) struct SingleTask<'a> {
 }
 
 impl<'a> SingleTask<'a> {
-    /// None if the service is new, has several tasks, may run anywhere, or has neither a task nor a pin.
+    /// None if the service is new, has several tasks, may run anywhere, or has neither a task nor a pin. A job without a
+    /// schedule is left out too, because a pin would run it again.
     pub(super) fn of(input: &'a GateInput<'a>, forecast: &'a Forecast, one: &'a Disruption) -> Option<Self> {
         let before = one.before.as_ref()?;
-        if !pins::is_single(before) || !pins::needs_its_files(one.next.as_ref().unwrap_or(before)) {
+        let next = one.next.as_ref().unwrap_or(before);
+        if !pins::is_single(before) || !pins::needs_its_files(next) || next.runs_at_each_update() {
             return None;
         }
         let pinned = pins::of(before);

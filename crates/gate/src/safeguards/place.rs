@@ -166,7 +166,8 @@ fn after_its_update(one: &Disruption, next: &Spec) -> (String, Downtime) {
     if one.shrinks() {
         return ("loses tasks".to_owned(), Downtime::AtMostAMoment);
     }
-    if one.has_spare() || !pins::is_single(next) || next.updates_start_first() {
+    let has_one_task = pins::is_single(next) && !next.runs_at_each_update();
+    if one.has_spare() || !has_one_task || next.updates_start_first() {
         return ("restarts as its `update_config` says".to_owned(), Downtime::AtMostAMoment);
     }
     ("restarts".to_owned(), Downtime::AMoment)

@@ -7,6 +7,7 @@ use skep_base::words::{list, typed_word};
 use skep_docker::{Container, is_anonymous, of_stack};
 use skep_plan::cluster::{Cause, DataRisk, Finding};
 use skep_stack::compose::{self, Note, ProjectService, Storage};
+use skep_stack::image::Image;
 use skep_stack::listeners::Listener;
 use skep_stack::pins;
 use skep_stack::plan::advice;
@@ -205,9 +206,33 @@ fn keeps_data_if_renamed(change: &ProjectChange, input: &ProjectInput<'_>, verdi
                 change.node
             );
             let help = format!("if you have renamed that stack, write `was: {old}` under `stacks.{stack}`");
-            verdict.warnings.push(advice(message, help).risking(DataRisk::Replaced));
+            if has_services_of(change, old, input) {
+                let help =
+                    format!("{help}; if it should start without data, run {}", way_to_make(change, new));
+                verdict.refusals.push(advice(message, help).risking(DataRisk::Replaced));
+            } else {
+                verdict.warnings.push(advice(message, help).risking(DataRisk::Replaced));
+            }
         }
     }
+}
+
+/// Whether the node has containers of the `old` project, and the change starts each of its services with the same program.
+fn has_services_of(change: &ProjectChange, old: &str, input: &ProjectInput<'_>) -> bool {
+    let program = |image: &str| Image::read(image).repository();
+    let starting = change.starting();
+    let is_started = |(key, containers): (&&str, &Vec<&Container>)| {
+        let Some(service) = starting.iter().find(|service| service.key == *key) else { return false };
+        containers.iter().any(|container| program(container.image()) == program(service.image()))
+    };
+    let services = input.on_node.of_project(old);
+    !services.is_empty() && services.iter().all(is_started)
+}
+
+/// The command that makes an empty volume or folder, and its node.
+fn way_to_make(change: &ProjectChange, name: &str) -> String {
+    let verb = if is_folder(name) { "mkdir -p" } else { "docker volume create" };
+    format!("`{verb} {}` on {}", typed_word(name), change.node)
 }
 
 fn has_left_inventory(stack: &str, input: &ProjectInput<'_>) -> bool {
@@ -272,11 +297,9 @@ fn keeps_its_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
                     Finding::of_service(&service.name(), statement, "the old files stay on the node");
                 verdict.warnings.push(finding.risking(DataRisk::Replaced));
             } else {
-                let verb = if is_folder(&new.name) { "mkdir -p" } else { "docker volume create" };
                 let help = format!(
-                    "correct the files; or run `{verb} {}` on {}, and copy what it needs",
-                    typed_word(&new.name),
-                    change.node
+                    "correct the files; or run {}, and copy what it needs",
+                    way_to_make(change, &new.name)
                 );
                 verdict.refusals.push(Finding::of_service(&service.name(), statement, help));
             }

@@ -87,7 +87,7 @@ fn unreachable_services(Draft { deployment, swarm, .. }: &Draft<'_>) -> Vec<Risk
     if without_ip_vs.is_empty() {
         return Vec::new();
     }
-    reach::links(deployment.stack)
+    reach::links(deployment.stack, &facts.settings)
         .iter()
         .filter_map(|link| link.risk(&swarm.members, &without_ip_vs))
         .collect()

@@ -1,16 +1,27 @@
-//! Safeguard: a plan says what the other safeguards could not check.
+//! Safeguard: a plan says what the other safeguards could not check. If its tasks can wait for that check, it is refused.
+
+use std::collections::BTreeSet;
 
 use skep_base::words::list;
-use skep_plan::cluster::Finding;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Finding, Host};
+use skep_plan::plan::task_effect::Absence;
+use skep_stack::pins;
 
+use super::anonymous::successor;
+use crate::forecast::{Cause, Disruption};
 use crate::{Forecast, GateInput, Verdict};
 
-pub(super) fn judge(input: &GateInput<'_>, _: &Forecast, verdict: &mut Verdict) {
+const LOSES_FILES: &str = "the tasks that stop there lose files in anonymous volumes";
+
+pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     let facts = &input.facts;
-    for (nodes, effect) in [
-        (&facts.unread_files, "the tasks that stop there lose files in anonymous volumes"),
-        (&facts.unread_paths, "new tasks find their bound paths there"),
-    ] {
+    let (awaited, passed): (BTreeSet<_>, _) =
+        facts.unread_files.iter().cloned().partition(|node| is_awaited(input, forecast, node));
+    verdict.refusals.extend(awaited.iter().map(refusal));
+    for (nodes, effect) in
+        [(&passed, LOSES_FILES), (&facts.unread_paths, "new tasks find their bound paths there")]
+    {
         if !nodes.is_empty() {
             let message = format!(
                 "skep cannot read {}, so it cannot check whether {effect}",
@@ -26,4 +37,25 @@ pub(super) fn judge(input: &GateInput<'_>, _: &Forecast, verdict: &mut Verdict) 
             verdict.warnings.push(Finding::warning_of(node, message, help));
         }
     }
+}
+
+/// Whether a node should have answered. A restart may be what it needs, and a node that is broken must be able to lose its tasks.
+fn is_awaited(input: &GateInput<'_>, forecast: &Forecast, node: &NodeName) -> bool {
+    let is_up = input.swarm.members.iter().any(|member| member.name() == node.0 && !member.is_down());
+    let has_login = input.inventory.is_none_or(|inventory| inventory.node(node).is_some());
+    let has_answered = input.hosts.get(node).and_then(Host::engine).is_some();
+    let can_wait = |one: &&Disruption| match one.cause {
+        Cause::Specification => true,
+        Cause::Constraint | Cause::Node(Absence::UntilActivated) => has_answered,
+        Cause::Data | Cause::Node(_) => false,
+    };
+    let stopping = forecast.disruptions.iter().filter(|one| one.stops_on.contains(node));
+    let needs_files = stopping.filter(can_wait).filter_map(successor).any(|next| !pins::runs_anywhere(next));
+    is_up && has_login && needs_files && !input.layout.failing.contains_key(node)
+}
+
+fn refusal(node: &NodeName) -> Finding {
+    let message = format!("skep cannot read {node}, so it cannot check whether {LOSES_FILES}");
+    let help = "`skep status` shows why; if that node is off, the swarm notices it within a minute, and you can run this again";
+    Finding::of(node, message, help)
 }

@@ -13,7 +13,7 @@ use super::placement::may_run_on;
 /// The nodes between which the tasks of a service may move. Empty if they cannot move: there is one node at most, or
 /// each node has its own task. Drained nodes do not count.
 pub fn moves_between<'n>(spec: &Spec, nodes: &'n [Member]) -> Vec<&'n Member> {
-    if !spec.is_replicated() {
+    if spec.is_global() {
         return Vec::new();
     }
     let between = may_run_on(spec, nodes);
@@ -116,5 +116,6 @@ mod tests {
         let nodes = [node("a", "active"), node("b", "active"), node("c", "drain")].map(Member::from);
         let number = |mode, id| moves_between(&spec(mode, id).into(), &nodes).len();
         assert_eq!((number("Replicated", "x"), number("Replicated", "a"), number("Global", "x")), (2, 0, 0));
+        assert_eq!((number("ReplicatedJob", "x"), number("GlobalJob", "x")), (2, 0));
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn arrange(view: &ClusterView<'_>, draft: &mut Draft) {
         let is_chosen = view.choices.includes(name);
         for (phase, wanted) in [
             (PhaseName::Firewall, firewall::wanted(view.inventory, node, host, &members)),
-            (PhaseName::Files, Ok(projects::unit(&view.inventory.projects_on(name)))),
+            (PhaseName::Files, Ok(projects::unit(&projects::staying(view.inventory, name, host)))),
             (PhaseName::Floating, floating::wanted(view.inventory, node, host, &texts)),
         ] {
             // keepalived starts with the engine, and these hosts get their swarm later.

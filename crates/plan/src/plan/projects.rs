@@ -53,6 +53,18 @@ pub(super) fn refusal(view: &ClusterView<'_>, node: &NodeName, host: &Host) -> O
     view.choices.includes(node).then(|| Finding::of(node, message, help))
 }
 
+/// The projects of a node. One that has lost its `compose_on` keeps running until the user removes it.
+pub(super) fn staying<'i>(inventory: &'i Inventory, node: &NodeName, host: &Host) -> Vec<&'i str> {
+    let noted = host.facts.surroundings.projects.notes.iter().filter_map(|note| name_in(note));
+    let in_swarm = noted.filter_map(|name| inventory.stack(&name)).filter(|stack| stack.compose_on.is_none());
+    in_swarm.map(|stack| stack.name.as_str()).chain(inventory.projects_on(node)).collect()
+}
+
+/// The name of the project that has this note on its node.
+pub(crate) fn name_in(note: &str) -> Option<String> {
+    Some(serde_json::from_str::<serde_json::Value>(note).ok()?["name"].as_str()?.to_owned())
+}
+
 /// The unit for these projects. Without projects, a node has none.
 pub(super) fn unit(projects: &[&str]) -> Desired {
     let mut unit = Desired { name: NAME.to_owned(), ..Desired::default() };

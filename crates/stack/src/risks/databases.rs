@@ -134,7 +134,7 @@ fn folder_of_server(spec: &Spec) -> Option<&str> {
 fn has_files(mount: Mount<'_>, folder: &str) -> bool {
     let is_anonymous = mount.kind() == MountKind::Volume && mount.source().is_none();
     // The image's own volume would lie over a mount of the folder above it.
-    let is_hidden = folder == OLD_POSTGRES && mount.target() != folder;
+    let is_hidden = [OLD_POSTGRES, MYSQL, MONGO].contains(&folder) && mount.target() != folder;
     let is_inside = folder == POSTGRES && Path::new(mount.target()).starts_with(folder);
     !is_anonymous && !is_hidden && (is_inside || covers(mount, folder))
 }

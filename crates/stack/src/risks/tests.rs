@@ -90,6 +90,12 @@ fn each_risk_is_found_and_the_lines_of_its_help_end_it() {
         ),
         ("image: 'nas:5000/library/mysql:8'", "has no volume", false, &[]),
         (
+            "image: mongo, volumes: ['data:/data']",
+            "has no volume",
+            false,
+            &["image: mongo, volumes: ['data:/data/db']"],
+        ),
+        (
             "image: 'pgvector/pgvector:pg16'",
             "/var/lib/postgresql/data, which",
             false,

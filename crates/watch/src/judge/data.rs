@@ -9,6 +9,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::local_files::{data_of, is_on_server, moves_between, own_data};
 use skep_plan::cluster::{Cause, ClusterView, Finding, failing};
 use skep_plan::plan::layout::Layout;
+use skep_stack::risks::anonymous;
 use skep_stack::{pins, replaces, twins};
 use skep_volumes::failing::way_out;
 use skep_volumes::sources::Sources;
@@ -90,7 +91,14 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
             twins::running(service, observed).map(|it| Problem::new(ProblemKind::TwoWriters, subject, it)),
         );
     }
-    let all = doubled.chain(loose).chain(folders::warning(specs(), view.inventory));
+    let usages = view.hosts.values().filter_map(|host| host.facts.usage.as_ref());
+    let mut unnamed = Vec::from_iter(usages.flat_map(|usage| &usage.anonymous));
+    unnamed.sort_by_key(|volume| (&volume.service, &volume.target));
+    unnamed.dedup_by_key(|volume| (&volume.service, &volume.target));
+    let unnamed = unnamed
+        .into_iter()
+        .filter_map(|volume| anonymous::warning(volume, observed.service(&volume.service)?.spec()));
+    let all = doubled.chain(loose).chain(unnamed).chain(folders::warning(specs(), view.inventory));
     problems.extend(all.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
 }
 
@@ -102,7 +110,7 @@ fn loose(
     layout: &Layout,
 ) -> Option<Finding> {
     let spec = service.spec();
-    if !pins::needs_its_files(spec) {
+    if !pins::needs_its_files(spec) || spec.runs_at_each_update() {
         return None;
     }
     let has_label = |volume: String| Some((pins::labelled(&observed.members, &volume).pop()?, volume));
