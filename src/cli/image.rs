@@ -17,6 +17,7 @@ use crate::run::failure::Failure;
 use crate::run::image::push;
 use crate::run::image::space::{self, Listed, NodeImages};
 use crate::run::inputs::{choices, load_without_files};
+use crate::run::nodes::manager;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
@@ -70,7 +71,10 @@ pub(super) async fn run(common: &Common, command: ImageCommand) -> Result<u8, Fa
 async fn space(common: &Common, command: Command) -> Result<u8, Failure> {
     let (inventory, printer) = (load_without_files(common)?, common.printer());
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), command.clone())?;
-    let (flow, _, swarm) = Workflow::on_swarm(run).await?;
+    let (flow, manager, swarm) = Workflow::on_swarm(run).await?;
+    if command == Command::ImagePrune {
+        manager::refuse_old_inventory(&flow.run, &manager).await?;
+    }
     let (nodes, mut code) = answers(&printer, space::list(flow.connections(), &swarm).await);
     match command {
         Command::ImagePrune => code = code.max(prune(&flow, &nodes).await),

@@ -277,7 +277,7 @@ fn names_a_service(run: &Run<'_>, swarm: &SwarmSnapshot, pattern: &str) -> bool 
 }
 
 async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
-    let (_session, manager, observed) = manager::connect(run).await?;
+    let (_session, manager, observed) = manager::connect_to_act(run).await?;
     let services = patterns(run, &observed, &services)?;
     if let Some(unknown) = services.iter().find(|pattern| !names_a_service(run, &observed, pattern)) {
         let help = "write STACK or STACK/SERVICE; `skep stack ls` lists the stacks";
@@ -295,7 +295,7 @@ async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
 }
 
 async fn resume(run: &Run<'_>, sessions: &Sessions, services: &[String]) -> Result<u8, Failure> {
-    let (_session, manager, observed) = manager::connect(run).await?;
+    let (_session, manager, observed) = manager::connect_to_act(run).await?;
     let services = &patterns(run, &observed, services)?;
     let is_in = |pattern: &String, all: &mut dyn Iterator<Item = &String>| {
         let pattern = pattern.replace('/', "_");

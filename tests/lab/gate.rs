@@ -24,6 +24,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_service_keeps_its_disk_and_follows_its_stick", hardware),
         ("each_way_to_deploy_refuses_the_same_risks", risks::each_way_refuses),
         ("an_import_takes_no_risk_into_the_swarm", risks::imports_refuse),
+        ("a_project_and_a_service_never_write_to_one_database", risks::twins_of_two_kinds),
         ("a_late_pin_outlasts_rollbacks", late_pin),
         ("a_job_runs_where_its_files_are", job),
         ("what_runs_with_a_risk_stays_until_it_is_changed", risks::what_runs_stays),
@@ -165,6 +166,12 @@ fn job() {
     let on_n2 = text("two").replace("deploy: {", "deploy: {placement: {constraints: [node.hostname==n2]}, ");
     deploy(bench, &on_n2, "").exits(0).prints("matches its files");
     has_run(3);
+    skep(bench, "stack restart web").exits(0);
+    has_run(4);
+    assert!(bench.on("n1", "docker service inspect web_db").contains("skep.volume.web_data == here"));
+    deploy(bench, &on_n2.replace("data", "rows"), "")
+        .exits(1)
+        .prints("would start on the empty volume web_rows");
 }
 
 fn data() {
@@ -175,6 +182,12 @@ fn data() {
     deploy_by_hand(bench, &of_slots);
     bench.settles_to("n2", "docker ps -q | wc -l", "1");
     skep(bench, "node drain n2").exits(6).prints("a task that moves starts without them");
+    let on_n1 =
+        of_slots.replace("replicas: 2", "replicas: 2, placement: {constraints: [node.hostname == n1]}");
+    deploy(bench, &on_n1.replace("  db:", "  rows:"), " --prune")
+        .exits(1)
+        .prints("give each replica a service");
+    deploy(bench, &on_n1.replace("db-{{", "rows-{{"), "").exits(1).prints("but their files are in `db-");
     skep(bench, "stack rm web").exits(0);
 
     deploy_on_n2(bench, &text).prints("n2 as the node of");
@@ -232,6 +245,7 @@ fn anonymous() {
     for (command, code) in [("stack restart web", 1), ("node drain n2", 6)] {
         skep(bench, command).exits(code).prints("would lose 1 KiB in 1 file in /db").prints(line);
     }
+    deploy(bench, &stack("", "").replace("  db:", "  rows:"), " --prune").exits(1).prints("would lose 1 KiB");
     bench.skep(&["shutdown"]).exits(1).prints("deletes the anonymous volume").prints("1 file in /db");
     has_started(bench, "n2", 1);
 

@@ -22,6 +22,7 @@ pub(crate) mod project_secrets;
 mod projects;
 mod replaced_data;
 pub(crate) mod risks;
+mod slots;
 mod start_first;
 mod switch_back;
 mod switch_forth;
@@ -48,11 +49,12 @@ pub(crate) const OF_FILES: [FileSafeguard; 11] = [
     FileSafeguard::SwitchBack(switch_back::judge),
 ];
 
-/// The safeguards that judge what any plan does to tasks. The first one adds pins, and the others see the forecast with them.
-pub(crate) const OF_TASKS: [TaskSafeguard; 19] = [
+/// The safeguards that judge what any plan does to tasks. If one adds pins, the later ones see the forecast with them.
+pub(crate) const OF_TASKS: [TaskSafeguard; 20] = [
     data::judge,
     replaced_data::judge,
     unpinned::judge,
+    slots::judge,
     left_behind::judge,
     place::judge,
     start_first::judge,

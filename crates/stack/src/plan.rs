@@ -197,7 +197,7 @@ impl Planned {
                 && !compare_services(&pins::unpinned(running.spec()), &pins::unpinned(&work.spec), networks)
                     .changes
                     .is_empty();
-            // A pin would run such a job again, so the job gets it with its next edit.
+            // A pin would run such a job again, so the job gets it with its next run.
             if work.spec.runs_at_each_update() && !work.is_edited {
                 changes.clear();
             }

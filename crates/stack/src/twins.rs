@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use skep_agent::backup::folders::folder_name;
 use skep_base::words::{list, typed_word};
 use skep_docker::{Member, Service, Spec, SwarmSnapshot};
-use skep_plan::cluster::Finding;
+use skep_plan::cluster::{DataRisk, Finding};
 
 use crate::image::Image;
 
@@ -44,6 +44,14 @@ pub fn are_twins<'s>(one: &'s Spec, other: &'s Spec) -> bool {
 /// The end of a help about twins.
 pub fn if_both_should_run() -> String {
     format!("if both should run, add `{ALLOWED}: \"true\"` to `deploy.labels`")
+}
+
+/// The refusal of a service whose new files `other` writes to with the same program. One of them is not in the swarm.
+pub fn refusal(service: &str, other: &str, files: &BTreeSet<String>) -> Finding {
+    let files = list(&Vec::from_iter(files));
+    let statement = format!("it would write to {files} beside {other}, which has the same image");
+    Finding::of_service(service, statement, format!("remove {other} first; {}", if_both_should_run()))
+        .risking(DataRisk::TwoWriters)
 }
 
 /// The warning for a service whose older twin runs on the same node.

@@ -43,6 +43,13 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Swar
     Err(failure.help(help.map_or(general.to_owned(), |help| format!("{help}. {general}"))))
 }
 
+/// [`connect`] for a command that changes or enters something. Fails if the user's inventory is an old one.
+pub(crate) async fn connect_to_act(run: &Run<'_>) -> Result<(HostSession, Manager, SwarmSnapshot), Failure> {
+    let (session, manager, swarm) = connect(run).await?;
+    refuse_old_inventory(run, &manager).await?;
+    Ok((session, manager, swarm))
+}
+
 /// Fails if the user's inventory is older than the one that this manager's swarm follows.
 pub(crate) async fn refuse_old_inventory(run: &Run<'_>, manager: &Manager) -> Result<(), Failure> {
     let swarm = Settings::of(&manager.api().get("read the swarm", "/swarm").await?);

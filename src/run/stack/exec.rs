@@ -54,8 +54,7 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
         }
         return Box::pin(in_project(run, &project, replica, arguments)).await;
     }
-    let (mut session, manager, swarm) = manager::connect(&run).await?;
-    manager::refuse_old_inventory(&run, &manager).await?;
+    let (mut session, _, swarm) = manager::connect_to_act(&run).await?;
     if let Some(project) = Selection::of(&inventory, &select::full_name(&swarm, service)?, &[]) {
         return Box::pin(in_project(run, &project, replica, arguments)).await;
     }

@@ -98,6 +98,28 @@ pub(super) fn each_way_refuses() {
     }
 }
 
+pub(super) fn twins_of_two_kinds() {
+    let house = &House { bench: Bench::with_registry("risks-twins", 1, None) };
+    house.image("n1", IMAGE, "1");
+    let stacks = "stacks: {web: {files: [web.yml]}, home: {files: [home.yml], compose_on: n1}}\n";
+    house.bench.inventory(&[("n1", "manager")], stacks);
+    let write = |name: &str, deploy: &str| {
+        let db = database("volumes: ['data:/data'], network_mode: host", deploy);
+        house.write(&format!("{name}.yml"), stack(&db).replace("data: {}", "data: {name: rows}"));
+    };
+    for (first, second) in [("web", "home"), ("home", "web")] {
+        house.write(&format!("{second}.yml"), stack(""));
+        write(first, "");
+        house.skep("up --yes").exits(0);
+        write(second, "");
+        house.skep("up --yes").exits(1).prints("would write to rows beside");
+        assert_eq!(house.bench.on("n1", "docker ps -qf volume=rows | wc -l"), "1\n");
+        write(second, "labels: {skep.several-writers: 'true'}");
+        house.skep("up --yes").exits(0);
+        assert_eq!(house.bench.on("n1", "docker ps -qf volume=rows | wc -l"), "2\n");
+    }
+}
+
 /// Compose makes the containers of each case by hand. An import takes the values of variables from them, and the lab has
 /// no second runtime.
 pub(super) fn imports_refuse() {

@@ -76,6 +76,7 @@ fn old_copy() {
         "stack exec web_db true",
         "stack restart web --yes",
         "node drain n1 --yes",
+        "image prune --yes",
         "swarm rotate-tokens --yes",
     ] {
         let words = Vec::from_iter(command.split(' '));

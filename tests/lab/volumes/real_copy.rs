@@ -21,7 +21,7 @@ pub(super) fn run() {
     a_dump_is_held(&bench);
 }
 
-/// A swarm without `backup` is as earlier versions have left it.
+/// Earlier versions have pinned nothing without `backup`.
 fn an_unpinned_service_is_pinned_where_it_runs(bench: &Bench) {
     store::write(bench, "web.yml", "services: {db: {<<: *store, volumes: [db:/data]}}\nvolumes: {db: }\n");
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], &store::mirror(bench));
@@ -31,7 +31,9 @@ fn an_unpinned_service_is_pinned_where_it_runs(bench: &Bench) {
     bench.on(
         "n1",
         &format!(
-            "docker node update --availability active n1; docker volume create web_db; echo stray >{PAGE}"
+            "docker service update -d --constraint-rm 'node.labels.skep.volume.web_db == here' web_db
+            docker node update --label-rm skep.volume.web_db n2
+            docker node update --availability active n1; docker volume create web_db; echo stray >{PAGE}"
         ),
     );
     bench.on("n2", &in_task("web_db", "echo first >/data/page"));
@@ -39,7 +41,7 @@ fn an_unpinned_service_is_pinned_where_it_runs(bench: &Bench) {
     let task = bench.on("n2", "docker ps -q");
     store::inventory(bench, &NODES, WEB, "");
     skep(bench, "up")
-        .exits(1)
+        .exits(0)
         .prints("web_db has 2 copies")
         .prints("`skep volume use web_db n2` or `skep volume use web_db n1`");
     bench.on("n1", "docker volume rm web_db");

@@ -21,10 +21,11 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             let mut stopping = forecast.with_stopping_tasks();
             let loss = stopping.find(|one| one.service == volume.service && one.stops_on.contains(node));
             let Some(one) = loss else { continue };
-            if one.before.iter().chain(&one.next).any(|spec| is_settled(volume, spec)) {
+            let next = successor(forecast, one);
+            if one.before.iter().chain(&one.next).chain(next).any(|spec| is_settled(volume, spec)) {
                 continue;
             }
-            let Some(next) = successor(one) else {
+            let Some(next) = next else {
                 verdict.warnings.push(warning(node, volume));
                 continue;
             };
@@ -36,12 +37,14 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     }
 }
 
-/// The specification of the next task. None if the loss is what the user has asked for: the service is removed, its node
+/// The specification of the next task, also under another name. None if the loss is what the user has asked for: the service is removed, its node
 /// is switched off or leaves, or a restore or a move was forced.
-pub(super) fn successor(one: &Disruption) -> Option<&Spec> {
+pub(super) fn successor<'f>(forecast: &'f Forecast, one: &'f Disruption) -> Option<&'f Spec> {
     match one.cause {
         Cause::Data | Cause::Node(Absence::UntilStart | Absence::Replaced | Absence::ForGood) => None,
-        Cause::Specification | Cause::Constraint | Cause::Node(_) => one.next.as_ref(),
+        Cause::Specification | Cause::Constraint | Cause::Node(_) => {
+            one.next.as_ref().or_else(|| forecast.replacement(one))
+        }
     }
 }
 
@@ -71,7 +74,7 @@ fn refusal(node: &NodeName, volume: &Anonymous, next: &Spec, in_its_place: Optio
         }
     };
     let help = format!(
-        "if they may be lost, {}. To keep them, {lines}on {node}, run `{}`; then deploy the stack",
+        "if they may be lost, {}. To keep them, {lines}on {node}, run `{}`. After either, deploy the stack with `skep stack deploy`",
         line_to_accept(next.labels().get(MAY_BE_EMPTY), target),
         copy_command(name, &destination)
     );

@@ -26,7 +26,8 @@ const ANYWHERE: &str =
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     for one in forecast.with_stopping_tasks() {
         let Some(task) = SingleTask::of(input, forecast, one) else { continue };
-        if let Some(risk) = Risk::of(task) {
+        // A pin would run such a job again.
+        if let Some(risk) = Risk::of(task).filter(|risk| !risk.next.runs_at_each_update()) {
             risk.avert(verdict);
         }
     }
@@ -44,12 +45,10 @@ pub(super) struct SingleTask<'a> {
 }
 
 impl<'a> SingleTask<'a> {
-    /// None if the service is new, has several tasks, may run anywhere, or has neither a task nor a pin. A job without a
-    /// schedule is left out too, because a pin would run it again.
+    /// None if the service is new, has several tasks, may run anywhere, or has neither a task nor a pin.
     pub(super) fn of(input: &'a GateInput<'a>, forecast: &'a Forecast, one: &'a Disruption) -> Option<Self> {
         let before = one.before.as_ref()?;
-        let next = one.next.as_ref().unwrap_or(before);
-        if !pins::is_single(before) || !pins::needs_its_files(next) || next.runs_at_each_update() {
+        if !pins::is_single(before) || !pins::needs_its_files(one.next.as_ref().unwrap_or(before)) {
             return None;
         }
         let pinned = pins::of(before);

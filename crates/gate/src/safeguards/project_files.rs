@@ -1,10 +1,11 @@
 //! Safeguards of a Compose project: it starts with its data and its networks, once, and harms no neighbour.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use skep_agent::backup::folders::is_folder;
+use skep_agent::backup::folders::{folder_name, is_folder};
 use skep_base::words::{list, typed_word};
-use skep_docker::{Container, is_anonymous, of_stack};
+use skep_docker::{Container, ContainerMount, is_anonymous, of_stack};
 use skep_plan::cluster::{Cause, DataRisk, Finding};
 use skep_stack::compose::{self, Note, ProjectService, Storage};
 use skep_stack::image::Image;
@@ -14,7 +15,9 @@ use skep_stack::plan::advice;
 use skep_stack::project::health::RESOLVED;
 use skep_stack::project::parts;
 use skep_stack::risks::{MAY_BE_EMPTY, is_listed};
+use skep_stack::twins;
 use skep_stack::workloads::Workload;
+use skep_stack::writers::ALLOWED;
 
 use super::failing::cannot_start;
 use super::replaced_data::moved_files;
@@ -22,9 +25,10 @@ use super::risks;
 use crate::Verdict;
 use crate::project::{DataMove, ProjectChange, ProjectInput, Work};
 
-pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 16] = [
+pub(crate) const OF_PROJECTS: [fn(&ProjectChange, &ProjectInput<'_>, &mut Verdict); 17] = [
     risks::of_project,
     runs_once,
+    is_the_only_writer,
     has_a_sound_disk,
     has_its_data,
     moves_whole,
@@ -76,6 +80,40 @@ fn runs_once(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Ver
             verdict.refusals.push(advice(message, "see `skep status`"));
         }
     }
+}
+
+/// A task or a container of another project may run the same program on the same files.
+fn is_the_only_writer(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
+    let is_foreign = |one: &&Container| {
+        let is_own = one.place_in_compose().is_some_and(|(project, _)| project == change.shown.stack);
+        one.is_alive() && !is_own && !change.stops(one)
+    };
+    for service in change.starting().into_iter().filter(|service| service.label(ALLOWED) != Some("true")) {
+        let files = BTreeSet::from_iter(service.storage().filter(|it| it.is_writable).map(|it| it.name));
+        let has_them_already = input.on_node.of_service(service).iter().any(|own| written_by(own) == files);
+        if files.is_empty() || has_them_already {
+            continue;
+        }
+        let is_alike = |other: &&Container| {
+            written_by(other) == files && program(other.image()) == program(service.image())
+        };
+        let Some(other) = input.on_node.containers.iter().filter(is_foreign).find(is_alike) else { continue };
+        let name = other.service().unwrap_or(other.name());
+        verdict.refusals.push(twins::refusal(&service.name(), name, &files));
+    }
+}
+
+/// The volumes with a name and the folders that a container may write to.
+fn written_by(container: &Container) -> BTreeSet<String> {
+    let name = |mount: ContainerMount<'_>| match mount.volume() {
+        Some(volume) => (!is_anonymous(volume)).then(|| volume.to_owned()),
+        None => folder_name(mount.source()?),
+    };
+    container.mounts().filter(|mount| mount.is_writable()).filter_map(name).collect()
+}
+
+fn program(image: &str) -> String {
+    Image::read(image).repository()
 }
 
 fn has_a_sound_disk(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Verdict) {
@@ -190,7 +228,13 @@ fn keeps_data_if_renamed(change: &ProjectChange, input: &ProjectInput<'_>, verdi
     {
         if !input.on_node.of_project(was).is_empty() || of_stack(&input.swarm.services, was).next().is_some()
         {
-            let help = format!("`skep stack rm {was}` removes it, and keeps its data");
+            let mut help =
+                format!("`skep stack rm {was}` removes it, and keeps its named volumes and folders");
+            if let Some(paths) =
+                anonymous_paths(change, input.on_node.of_project(was).into_values().flatten())
+            {
+                help = format!("first deploy it as {was} with named volumes for {paths}; then {help}");
+            }
             verdict
                 .refusals
                 .push(advice(format!("{stack} still exists as {was}"), help).risking(DataRisk::TwoWriters));
@@ -219,7 +263,6 @@ fn keeps_data_if_renamed(change: &ProjectChange, input: &ProjectInput<'_>, verdi
 
 /// Whether the node has containers of the `old` project, and the change starts each of its services with the same program.
 fn has_services_of(change: &ProjectChange, old: &str, input: &ProjectInput<'_>) -> bool {
-    let program = |image: &str| Image::read(image).repository();
     let starting = change.starting();
     let is_started = |(key, containers): (&&str, &Vec<&Container>)| {
         let Some(service) = starting.iter().find(|service| service.key == *key) else { return false };

@@ -50,7 +50,8 @@ fn is_awaited(input: &GateInput<'_>, forecast: &Forecast, node: &NodeName) -> bo
         Cause::Data | Cause::Node(_) => false,
     };
     let stopping = forecast.disruptions.iter().filter(|one| one.stops_on.contains(node));
-    let needs_files = stopping.filter(can_wait).filter_map(successor).any(|next| !pins::runs_anywhere(next));
+    let mut successors = stopping.filter(can_wait).filter_map(|one| successor(forecast, one));
+    let needs_files = successors.any(|next| !pins::runs_anywhere(next));
     is_up && has_login && needs_files && !input.layout.failing.contains_key(node)
 }
 

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent::backup::volume::Volume;
 use skep_base::words::typed_word;
 use skep_docker::{Spec, SwarmSnapshot, TaskState};
 use skep_plan::cluster::placement::eligible;
 use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::compare::COMMIT;
+use skep_stack::image::Image;
 use skep_stack::plan::advice;
 use skep_stack::slow_stop::risky_grace;
 use skep_stack::twins::{self, program, written};
@@ -18,12 +20,13 @@ use crate::{Forecast, GateInput, Origin, Verdict};
 
 /// For each service that has tasks after the plan. The rule about twins leaves out the services that the one before it stops
 /// first.
-const RULES: [fn(&Successor<'_>, &mut Verdict); 6] = [
+const RULES: [fn(&Successor<'_>, &mut Verdict); 7] = [
     old_task_stops_first,
     old_task_ends_in_time,
     old_container_stays_stopped,
     removed_writer_stops_first,
     no_twin_in_another_stack,
+    no_twin_in_a_project,
     no_orphan_in_its_stack,
 ];
 
@@ -151,6 +154,33 @@ fn no_twin_in_another_stack(successor: &Successor<'_>, verdict: &mut Verdict) {
         } else if meets {
             let help = "two writers destroy a database: if this is that stack under a new name, remove the old one first";
             verdict.warnings.push(advice(message, help).risking(DataRisk::TwoWriters));
+        }
+    }
+}
+
+/// A container of a project may run the same program on the files that a service gets.
+fn no_twin_in_a_project(successor: &Successor<'_>, verdict: &mut Verdict) {
+    let &Successor { input, one, next, .. } = successor;
+    let Some(catalog) = input.pins().and_then(|pins| pins.catalog.as_ref()) else { return };
+    let is_switch = replaces::of(next).next().is_some();
+    if successor.new_files.is_empty() || is_switch || next.labels().get(ALLOWED) == Some("true") {
+        return;
+    }
+    let files = written(next);
+    for (node, volumes) in catalog.volumes.iter().filter(|(node, _)| one.starts_on.contains(node)) {
+        let rivals = |name: &String| {
+            let users = volumes.iter().filter(|volume| volume.name == *name).flat_map(Volume::alive);
+            let writers = users.filter(|user| user.writes && user.service.is_none());
+            let alike = writers.filter(|user| Image::read(&user.image).repository() == program(next));
+            BTreeSet::from_iter(alike.map(|user| &user.id))
+        };
+        let with_all_files = files.iter().map(rivals).reduce(|all, own| &all & &own);
+        if let Some(id) = with_all_files.unwrap_or_default().first() {
+            verdict.refusals.push(twins::refusal(
+                next.name(),
+                &format!("the container {id:.12} on {node}"),
+                &files,
+            ));
         }
     }
 }
