@@ -25,6 +25,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("each_way_to_deploy_refuses_the_same_risks", risks::each_way_refuses),
         ("an_import_takes_no_risk_into_the_swarm", risks::imports_refuse),
         ("a_project_and_a_service_never_write_to_one_database", risks::twins_of_two_kinds),
+        ("two_servers_never_get_one_database", risks::servers_of_two_stacks),
+        ("up_keeps_the_image_of_a_project_whose_tag_has_moved", risks::moved_tag),
         ("a_late_pin_outlasts_rollbacks", late_pin),
         ("a_job_runs_where_its_files_are", job),
         ("what_runs_with_a_risk_stays_until_it_is_changed", risks::what_runs_stays),
@@ -237,6 +239,7 @@ fn binds() {
 fn anonymous() {
     let (bench, line) = (&lab("gate-anon"), "add `- db-db:/db` to its `volumes`");
     ["n1", "n2"].iter().for_each(|node| import(bench, node, "-c 'VOLUME /db' - localhost/app"));
+    ["n1", "n2"].iter().for_each(|node| import(bench, node, "- localhost/other"));
     deploy_on_n2(bench, &stack("", "")).says(line);
     skep(bench, "status").prints("keeps /db in an anonymous volume");
     bench.on("n2", "systemctl stop ssh");
@@ -246,6 +249,8 @@ fn anonymous() {
         skep(bench, command).exits(code).prints("would lose 1 KiB in 1 file in /db").prints(line);
     }
     deploy(bench, &stack("", "").replace("  db:", "  rows:"), " --prune").exits(1).prints("would lose 1 KiB");
+    let without_it = stack("", "").replace("  db:", "  other:").replace("localhost/app", "localhost/other");
+    deploy(bench, &without_it, " --prune").exits(1).prints("run `docker service rm web_db`");
     bench.skep(&["shutdown"]).exits(1).prints("deletes the anonymous volume").prints("1 file in /db");
     has_started(bench, "n2", 1);
 

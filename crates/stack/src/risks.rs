@@ -4,7 +4,7 @@
 //! refuses each one.
 
 pub mod anonymous;
-mod databases;
+pub mod databases;
 mod exposure;
 #[cfg(test)]
 mod tests;

@@ -46,10 +46,10 @@ pub fn if_both_should_run() -> String {
     format!("if both should run, add `{ALLOWED}: \"true\"` to `deploy.labels`")
 }
 
-/// The refusal of a service whose new files `other` writes to with the same program. One of them is not in the swarm.
+/// The refusal of a service whose new files `other` writes to with the same program, or as the server of their database.
 pub fn refusal(service: &str, other: &str, files: &BTreeSet<String>) -> Finding {
     let files = list(&Vec::from_iter(files));
-    let statement = format!("it would write to {files} beside {other}, which has the same image");
+    let statement = format!("it would write to {files} beside {other}, which runs the same program");
     Finding::of_service(service, statement, format!("remove {other} first; {}", if_both_should_run()))
         .risking(DataRisk::TwoWriters)
 }

@@ -355,6 +355,7 @@ backup: {to: nodes, password: {env: WORD}, volumes: {films: skip, thumbs: cache,
         };
         assert_eq!(kept(&["rows", "films", "/srv/app/db", "/srv/other"]).unwrap(), "rows /srv/app/db");
         assert_eq!(kept(&["films", "thumbs", "/srv/other"]), None);
+        assert_eq!(kept(&[&"a".repeat(64)]), None, "an imported anonymous volume");
     }
 
     #[test]

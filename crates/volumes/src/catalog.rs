@@ -11,7 +11,7 @@ use skep_agent::facts::hardware::DataDisk;
 use skep_agent::facts::projects::Projects;
 use skep_agent::host::Fault;
 use skep_base::words::list;
-use skep_docker::{Member, Service, Spec, SwarmSnapshot};
+use skep_docker::{Member, Service, Spec, SwarmSnapshot, is_anonymous};
 use skep_inventory::backup::VolumeRule;
 use skep_inventory::model::NodeName;
 use skep_inventory::suggestion;
@@ -340,7 +340,7 @@ impl Catalog {
 
 /// Whether these rules give a volume or folder backups.
 pub(super) fn is_copied(rules: &BTreeMap<String, VolumeRule>, name: &str) -> bool {
-    rule_for(rules, name).map_or(!is_folder(name), VolumeRule::is_copied)
+    !is_anonymous(name) && rule_for(rules, name).map_or(!is_folder(name), VolumeRule::is_copied)
 }
 
 /// The only node of a list. `option` is how the user names one of several.

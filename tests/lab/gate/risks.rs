@@ -120,6 +120,71 @@ pub(super) fn twins_of_two_kinds() {
     }
 }
 
+/// The two images have other names, and only one of the services has a second volume.
+pub(super) fn servers_of_two_stacks() {
+    let house = &House { bench: Bench::with_registry("risks-servers", 1, None) };
+    let stacks = "stacks: {one: {files: [one.yml]}, two: {files: [two.yml]}, home: {files: [home.yml], compose_on: n1}}\n";
+    house.bench.inventory(&[("n1", "manager")], stacks);
+    house.image("n1", IMAGE, "1");
+    let write = |name: &str, image: &str, more: &str| {
+        let image = &format!("localhost:1/{image}:15");
+        house
+            .bench
+            .on("n1", &format!("docker commit -c 'CMD [\"{IDLE}\"]' $(docker create {IMAGE} x) {image}"));
+        let keys = format!("volumes: ['data:/var/lib/postgresql/data', {more}], network_mode: host");
+        let db = format!("  db: {{image: '{image}', {keys}}}\n");
+        house.write(&format!("{name}.yml"), stack(&db).replace("data: {}", "data: {name: rows}, dumps: {}"));
+    };
+    for (first, others) in [("one", ["two", "home"]), ("home", ["one", "two"])] {
+        others.iter().for_each(|name| house.write(&format!("{name}.yml"), stack("")));
+        write(first, "postgres", "");
+        house.skep("up --yes").exits(0);
+        for second in others {
+            write(second, "pgvector", "'dumps:/dumps'");
+            house.skep(&format!("stack deploy {second} --yes")).exits(1).prints("would write to");
+        }
+        assert_eq!(house.bench.on("n1", "docker ps -qf volume=rows | wc -l"), "1\n");
+    }
+}
+
+/// The node has the image before the first deployment, so skep knows it only by its tag.
+pub(super) fn moved_tag() {
+    let house = &House { bench: Bench::with_registry("risks-tag", 1, None) };
+    let bench = &house.bench;
+    registry::start(bench, "n1");
+    let name = format!("{}:5000", bench.address("n1"));
+    house.write("config.json", registry::login(&name));
+    bench.copy(&bench.file("config.json"), "n1", "/srv/config.json");
+    let engine = format!("engine: {{options: {{insecure-registries: ['{name}']}}}}\n");
+    bench.inventory(&[("n1", "manager")], &engine);
+    house.skep("up --yes").exits(0);
+    let pull = |version: &str| {
+        registry::publish(bench, "n1", "app/latest", version);
+        bench.on("n1", &format!("docker --config /srv pull {name}/app"));
+    };
+    let write = |mode: &str| {
+        let app = format!("image: '{name}/app', command: ['{IDLE}'], environment: [MODE={mode}]");
+        house.write("home.yml", format!("services: {{app: {{{app}, network_mode: host}}}}\n"));
+    };
+    let version = || bench.on("n1", "docker exec home-app-1 cat /version");
+    pull("one");
+    write("old");
+    bench.inventory(
+        &[("n1", "manager")],
+        &format!("{engine}stacks: {{home: {{files: [home.yml], compose_on: n1}}}}\n"),
+    );
+    house.skep("up --yes").exits(0);
+
+    pull("two");
+    house.skep("plan --exit-code").exits(0);
+    write("new");
+    house.skep("up --yes").exits(0).prints("MODE");
+    assert_eq!(version(), "one");
+    house.skep("plan --exit-code").exits(0);
+    house.skep("up --pull --yes").exits(0);
+    assert_eq!(version(), "two");
+}
+
 /// Compose makes the containers of each case by hand. An import takes the values of variables from them, and the lab has
 /// no second runtime.
 pub(super) fn imports_refuse() {

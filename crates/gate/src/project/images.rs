@@ -73,8 +73,23 @@ pub fn choose_images(
             _ => present.to_owned(),
         };
         images::set(wanted, service.key, &image);
+        if newer == NewerImages::Leave
+            && let Some(id) = image_that_lost_its_tag(service, on_node)
+        {
+            wanted.memory.image_ids.insert(service.key.to_owned(), id.to_owned());
+        }
     }
     warnings
+}
+
+/// The ID of the image that a service runs, if `docker pull` has given its tag to another one. A new container takes the tag
+/// back, so an image without a registry does not count: the user could not get its successor again.
+fn image_that_lost_its_tag<'n>(service: ProjectService<'_>, on_node: &'n OnNode) -> Option<&'n str> {
+    let name = last_image(service, on_node).filter(|name| !images::is_exact(name))?;
+    let last = on_node.last.as_ref()?.service(service.key)?;
+    let running = images::remembered(last, &on_node.images)?;
+    let has_registry = images::exact_name(last, &on_node.images).is_some();
+    (has_registry && !running.is(name)).then_some(&running.id)
 }
 
 /// None unless the last files had the same name.

@@ -191,6 +191,19 @@ fn a_project_that_runs_under_another_name_is_refused_until_its_volume_exists() {
 }
 
 #[test]
+fn a_service_that_is_renamed_with_its_folder_does_not_start_empty() {
+    let mut on_node = running(FILE);
+    let mut old = container(document(FILE).service("vpn").unwrap());
+    old["Image"] = "box:1".into();
+    on_node.containers[..]
+        .iter_mut()
+        .filter(|it| it.id() == "vpn")
+        .for_each(|it| *it = Container::from(&old));
+    let problems = plan(&FILE.replace("vpn", "tunnel"), &on_node).shown.problems;
+    assert!(problems[0].message.contains("its files are in /srv/vpn"), "{problems:?}");
+}
+
+#[test]
 fn a_name_server_is_told_of_systemd_resolved() {
     let on_node = running(FILE);
     let (swarm, world) = (SwarmSnapshot::default(), skep_world::World::new("home"));

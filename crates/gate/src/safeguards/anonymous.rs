@@ -13,7 +13,7 @@ use skep_stack::risks::{MAY_BE_EMPTY, line_to_accept, lines_for_volume};
 
 use super::replaced_data::{data_in, is_prepared};
 use crate::forecast::{Cause, Disruption};
-use crate::{Forecast, GateInput, Verdict};
+use crate::{Forecast, GateInput, Origin, Verdict};
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     for (node, files) in &input.facts.files {
@@ -26,7 +26,12 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
                 continue;
             }
             let Some(next) = next else {
-                verdict.warnings.push(warning(node, volume));
+                // The user has only edited a file, and may not know what its image stores.
+                if matches!(input.origin, Origin::Deployment(_)) {
+                    verdict.refusals.push(refusal_to_remove(node, volume));
+                } else {
+                    verdict.warnings.push(warning(node, volume));
+                }
                 continue;
             };
             let in_its_place = next.mounts().find(|mount| mount.target() == volume.target).and_then(data_in);
@@ -57,6 +62,16 @@ fn warning(node: &NodeName, Anonymous { service, name, target, files, bytes }: &
         "to keep these files, copy them first; on {node}, `docker volume inspect {name}` shows their folder"
     );
     Finding::warning_of(node, message, help).risking(DataRisk::Deleted)
+}
+
+fn refusal_to_remove(node: &NodeName, volume: &Anonymous) -> Finding {
+    let deletion = warning(node, volume);
+    let help = format!(
+        "{}. To delete them, run `docker service rm {}` on a manager",
+        deletion.help(),
+        volume.service
+    );
+    Finding::of(node, &deletion.message, help).risking(DataRisk::Deleted)
 }
 
 /// `in_its_place` is the volume or folder that the files name for that path.

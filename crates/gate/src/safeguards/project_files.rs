@@ -14,6 +14,7 @@ use skep_stack::pins;
 use skep_stack::plan::advice;
 use skep_stack::project::health::RESOLVED;
 use skep_stack::project::parts;
+use skep_stack::risks::databases::is_database;
 use skep_stack::risks::{MAY_BE_EMPTY, is_listed};
 use skep_stack::twins;
 use skep_stack::workloads::Workload;
@@ -49,7 +50,7 @@ fn runs_once(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &mut Ver
     let Some(project) = change.rollout().and(change.shown.project.as_ref()) else { return };
     let stack = &change.shown.stack;
     if of_stack(&input.swarm.services, stack).next().is_some() {
-        let help = format!("`skep stack rm {stack}` removes its services, and keeps their volumes");
+        let help = format!("`skep stack rm {stack}` removes its services, and keeps their named volumes");
         verdict.refusals.push(advice(format!("{stack} still runs in the swarm"), help));
     }
     for member in compose::members(stack, input.swarm) {
@@ -94,13 +95,21 @@ fn is_the_only_writer(change: &ProjectChange, input: &ProjectInput<'_>, verdict:
         if files.is_empty() || has_them_already {
             continue;
         }
+        let database =
+            service.storage().find(|it| it.is_writable && is_database(service.image(), &it.target));
         let is_alike = |other: &&Container| {
-            written_by(other) == files && program(other.image()) == program(service.image())
+            let is_twin = written_by(other) == files && program(other.image()) == program(service.image());
+            is_twin || database.as_ref().is_some_and(|database| serves(other, database))
         };
         let Some(other) = input.on_node.containers.iter().filter(is_foreign).find(is_alike) else { continue };
         let name = other.service().unwrap_or(other.name());
         verdict.refusals.push(twins::refusal(&service.name(), name, &files));
     }
+}
+
+/// Whether a container runs a server on this database.
+fn serves(container: &Container, database: &Storage) -> bool {
+    is_database(container.image(), &database.target) && written_by(container).contains(&database.name)
 }
 
 /// The volumes with a name and the folders that a container may write to.
@@ -331,7 +340,8 @@ fn keeps_its_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
     for service in change.starting() {
         let own = input.on_node.of_service(service).pop();
         let former = input.elsewhere.iter().find(|one| service.has(one));
-        let Some(container) = own.or(input.on_node.replaced_by(service)).or(former) else { continue };
+        let earlier = own.or(input.on_node.replaced_by(service)).or(former);
+        let Some(container) = earlier.or_else(|| under_old_name(change, input, service)) else { continue };
         for new in service.storage().filter(|new| new.is_writable && input.layout.stays_behind(&new.name)) {
             let Some(old) = other_files(container, &new) else { continue };
             let statement = format!("it gets {} at {}, and its files are in {old}", new.name, new.target);
@@ -348,6 +358,18 @@ fn keeps_its_files(change: &ProjectChange, input: &ProjectInput<'_>, verdict: &m
             }
         }
     }
+}
+
+/// The container of a removed service with the same program, if there is only one.
+fn under_old_name<'i>(
+    change: &ProjectChange,
+    input: &ProjectInput<'i>,
+    service: ProjectService<'_>,
+) -> Option<&'i Container> {
+    let own = input.on_node.of_project(&change.shown.stack);
+    let removed = change.rollout()?.removed.iter().filter_map(|key| own.get(key.as_str())?.first().copied());
+    let alike = Vec::from_iter(removed.filter(|old| program(old.image()) == program(service.image())));
+    if let [only] = alike[..] { Some(only) } else { None }
 }
 
 /// A mistyped path would leave a service without its files. A rollback has to be able to take such an edit back.

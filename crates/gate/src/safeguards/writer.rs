@@ -10,11 +10,13 @@ use skep_plan::cluster::{DataRisk, Finding};
 use skep_stack::compare::COMMIT;
 use skep_stack::image::Image;
 use skep_stack::plan::advice;
+use skep_stack::risks::databases::{have_one_database, is_database};
 use skep_stack::slow_stop::risky_grace;
 use skep_stack::twins::{self, program, written};
 use skep_stack::writers::{ALLOWED, Writers};
 use skep_stack::{pins, replaces};
 
+use super::replaced_data::data_in;
 use crate::forecast::{Cause, Disruption, names};
 use crate::{Forecast, GateInput, Origin, Verdict};
 
@@ -141,10 +143,17 @@ fn no_twin_in_another_stack(successor: &Successor<'_>, verdict: &mut Verdict) {
         if other.labels().stack() == next.labels().stack() || verdict.stop_first.contains(other.name()) {
             continue;
         }
+        let meets = !names(input.swarm.runs_on(other)).is_disjoint(&one.starts_on);
+        let is_second_server =
+            meets && !successor.new_files.is_empty() && have_one_database(next, other.spec());
+        if is_second_server && !twins::are_twins(next, other.spec()) {
+            let files = &written(next) & &written(other.spec());
+            verdict.refusals.push(twins::refusal(&one.service, other.name(), &files));
+            continue;
+        }
         let Some(files) = successor.rivalled_by(other.spec()) else { continue };
         let message =
             format!("{} may write to {files} beside {}, which has the same image", one.service, other.name());
-        let meets = !names(input.swarm.runs_on(other)).is_disjoint(&one.starts_on);
         let has_same_nodes = eligible(next, &forecast.members) == eligible(other.spec(), &forecast.members);
         if twins::are_twins(next, other.spec()) && (meets || has_same_nodes) {
             verdict.refusals.push(advice(message, about_twin(other.spec())));
@@ -166,12 +175,18 @@ fn no_twin_in_a_project(successor: &Successor<'_>, verdict: &mut Verdict) {
     if successor.new_files.is_empty() || is_switch || next.labels().get(ALLOWED) == Some("true") {
         return;
     }
-    let files = written(next);
+    let database =
+        next.mounts().find(|mount| mount.is_writable() && is_database(next.image(), mount.target()));
+    let files = database.and_then(data_in).map_or_else(|| written(next), |name| [name].into());
+    let is_rival = |image: &str| {
+        Image::read(image).repository() == program(next)
+            || database.is_some_and(|it| is_database(image, it.target()))
+    };
     for (node, volumes) in catalog.volumes.iter().filter(|(node, _)| one.starts_on.contains(node)) {
         let rivals = |name: &String| {
             let users = volumes.iter().filter(|volume| volume.name == *name).flat_map(Volume::alive);
             let writers = users.filter(|user| user.writes && user.service.is_none());
-            let alike = writers.filter(|user| Image::read(&user.image).repository() == program(next));
+            let alike = writers.filter(|user| is_rival(&user.image));
             BTreeSet::from_iter(alike.map(|user| &user.id))
         };
         let with_all_files = files.iter().map(rivals).reduce(|all, own| &all & &own);

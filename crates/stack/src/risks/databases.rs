@@ -83,15 +83,26 @@ pub(super) fn without_volume(written: &WrittenService<'_>) -> Vec<Diagnostic> {
 
 /// A lock file does not keep the servers of two containers apart.
 pub(super) fn second_server(written: &WrittenService<'_>) -> Vec<Diagnostic> {
-    let Some(files) = files_of_server(written.spec()) else { return Vec::new() };
     let has_them = |other: &&Service| {
-        other.key != written.service.key && files_of_server(other.spec()).as_ref() == Some(&files)
+        other.key != written.service.key && have_one_database(written.spec(), other.spec())
     };
     let Some(other) = written.services.iter().find(has_them) else { return Vec::new() };
     let message = format!("it would write to the database of `{}`, which destroys it", other.key);
     let help =
         format!("give each its own volume; if they take turns, add `{ALLOWED}: \"true\"` to `deploy.labels`");
     vec![Diagnostic::error(written.place("volumes"), message, help)]
+}
+
+/// Whether two services run servers on one database.
+pub fn have_one_database(one: &Spec, other: &Spec) -> bool {
+    files_of_server(one).is_some_and(|files| files_of_server(other) == Some(files))
+}
+
+/// Whether this is the image of a server, and this path in its container the usual one of a database.
+pub fn is_database(image: &str, path: &str) -> bool {
+    let image = Image::read(image);
+    let name = image.path.rsplit('/').next().unwrap_or_default();
+    FOLDERS.contains(&path) && (OF_POSTGRES.contains(&name) || ["mysql", "mariadb", "mongo"].contains(&name))
 }
 
 /// The volume or folder that a server writes to, with the folders in there that lead to its database.

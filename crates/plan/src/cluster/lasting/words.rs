@@ -44,7 +44,9 @@ impl Lasting {
 
     fn how_to_end(&self) -> String {
         match self {
-            Self::Stack(name) => format!("`skep stack rm {name}` removes them, and keeps their volumes"),
+            Self::Stack(name) => {
+                format!("`skep stack rm {name}` removes them, and keeps their named volumes")
+            }
             Self::Backup => "keep the password for as long as you may need these backups".into(),
             Self::AddressPool => "only a new swarm can have another one".into(),
             Self::DockerPackages => {
