@@ -8,8 +8,8 @@ use super::{OUTSIDE, Site};
 use crate::common::registry;
 use crate::support::Run;
 
-const APT: &str =
-    "find /etc/apt /var/lib/apt -type f ! -path '*/lists/*' ! -name extended_states | sort | xargs sha256sum";
+/// skep's own file keeps unattended upgrades from the engine.
+const APT: &str = "find /etc/apt /var/lib/apt -type f ! -path '*/lists/*' ! -name extended_states ! -name 51skep-engine | sort | xargs sha256sum";
 
 pub(super) fn without_a_line() {
     let mut site = Site::new("noline");

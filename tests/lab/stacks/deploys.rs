@@ -155,7 +155,7 @@ fn unhealthy(bench: &Bench) {
 fn stopped_update(bench: &Bench) {
     let settings = "replicas: 2, update_config: {monitor: 8s, delay: 7s}, placement: {constraints: [Node.Role == manager]}";
     let version = |script: &str| {
-        deploy(bench, "paused", &service("a", script, settings, "volumes: ['/srv/flags:/flags']"), &[])
+        deploy(bench, "paused", &service("a", script, settings, "volumes: ['/srv/flags:/flags:ro']"), &[])
     };
     version(IDLE).exits(0);
     let new = format!("cat /flags/ready || exit 4; {IDLE}");
@@ -217,7 +217,8 @@ fn same_tasks(bench: &Bench) {
 
 fn node_off(bench: &Bench) {
     let version = |script: &str, [a, b]: [&str; 2]| {
-        let services = service("a", script, &format!("mode: {a}"), "")
+        // Without this label, a node that does not answer holds the update up.
+        let services = service("a", script, &format!("mode: {a}, labels: {{skep.anywhere: 'true'}}"), "")
             + &service("b", "exit 0", &format!("mode: {b}-job"), "");
         deploy(bench, "off", &services, &[])
     };
