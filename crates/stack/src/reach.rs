@@ -85,10 +85,8 @@ pub fn links<'s>(stack: &'s Stack, settings: &Settings) -> Vec<Link<'s>> {
     let has_virtual_ip = |server: &&Service| server.spec().has_virtual_address() && !server.spec().is_job();
     let mut links = Vec::new();
     for server in stack.services.iter().filter(has_virtual_ip) {
-        let clients = stack
-            .services
-            .iter()
-            .filter(|client| client.key != server.key && names(client, server, settings));
+        let running = stack.services.iter().filter(|client| !client.spec().is_off());
+        let clients = running.filter(|client| client.key != server.key && names(client, server, settings));
         links.extend(clients.map(|client| Link { client, server }));
     }
     links
@@ -140,6 +138,7 @@ mod tests {
             ("environment: {BROKER: 'web_db:5432'}", "", true),
             ("command: psql -h db", "", true),
             ("depends_on: [db]", "", true),
+            ("depends_on: [db], deploy: {replicas: 0}", "", false),
             ("configs: [proxy]", "", true),
             ("configs: [plain]", "", false),
             ("depends_on: {db: {condition: service_completed_successfully}}", "", false),

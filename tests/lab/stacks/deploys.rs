@@ -67,6 +67,7 @@ fn truth(release: &str) {
         }
     });
     node_off(&bench);
+    unread_node(&bench);
 }
 
 /// A bound folder stands for a share that does not squash root.
@@ -213,6 +214,20 @@ fn same_tasks(bench: &Bench) {
     version(2, "A: 1}, volumes: ['/srv/same:/f']").prints("its tasks keep running");
     bench.skep(&["stack", "exec", "same_a", "sh", "-c", "echo $T"]).exits(0).prints("{{ x }}");
     assert_eq!(tasks(), before);
+}
+
+/// The update of an ordinary service waits until the swarm knows that the node is down.
+fn unread_node(bench: &Bench) {
+    let version = |script: &str| deploy(bench, "unread", &service("a", script, "mode: global", ""), &[]);
+    bench.settles_to("n1", "docker node ls | grep -c Ready", "2");
+    version(IDLE).exits(0);
+    bench.on("n2", "systemctl kill -s STOP docker.service");
+    let new = format!(": new; {IDLE}");
+    version(&new).exits(1).prints("skep cannot read n2");
+    bench.settles_to("n1", "docker node ls | grep -c Down", "1");
+    version(&new).exits(0);
+    bench.on("n1", "docker ps --no-trunc -f name=unread_a | grep ': new'");
+    bench.on("n2", "systemctl kill -s CONT docker.service");
 }
 
 fn node_off(bench: &Bench) {

@@ -22,7 +22,8 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             let loss = stopping.find(|one| one.service == volume.service && one.stops_on.contains(node));
             let Some(one) = loss else { continue };
             let next = successor(forecast, one);
-            if one.before.iter().chain(&one.next).chain(next).any(|spec| is_settled(volume, spec)) {
+            let versions = [one.before.as_ref(), one.next.as_ref(), next];
+            if versions.into_iter().flatten().any(|spec| is_settled(volume, spec)) {
                 continue;
             }
             let Some(next) = next else {
@@ -42,8 +43,8 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     }
 }
 
-/// The specification of the next task, also under another name. None if the loss is what the user has asked for: the service is removed, its node
-/// is switched off or leaves, or a restore or a move was forced.
+/// The specification of the next task, also under another name. None if the loss is what the user has asked for: the
+/// service is removed, its node is switched off or leaves, or a restore or a move was forced.
 pub(super) fn successor<'f>(forecast: &'f Forecast, one: &'f Disruption) -> Option<&'f Spec> {
     match one.cause {
         Cause::Data | Cause::Node(Absence::UntilStart | Absence::Replaced | Absence::ForGood) => None,

@@ -177,7 +177,11 @@ fn no_twin_in_a_project(successor: &Successor<'_>, verdict: &mut Verdict) {
     }
     let database =
         next.mounts().find(|mount| mount.is_writable() && is_database(next.image(), mount.target()));
-    let files = database.and_then(data_in).map_or_else(|| written(next), |name| [name].into());
+    // Two servers destroy a database whatever else they write to.
+    let files = match database.and_then(data_in) {
+        Some(name) => BTreeSet::from([name]),
+        None => written(next),
+    };
     let is_rival = |image: &str| {
         Image::read(image).repository() == program(next)
             || database.is_some_and(|it| is_database(image, it.target()))
